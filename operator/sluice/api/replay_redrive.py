@@ -61,7 +61,7 @@ class Redrive(Model):
     topics: list[RedriveTopic] = Field(
         min_length=1,
         max_length=100,
-        description="The topics that records may come from, and where they are sent. A record goes to the partition that its headers name, if that partition exists. Otherwise the partition is chosen by key, with `spec.partitioner` of the target's Topic (`Murmur2` unless set); with `Custom`, the record is unroutable. The job's credentials are valid for these topics only.",
+        description="The topics that records may come from, and where they are sent. A record goes to the partition of its key if the target's Topic declares `Murmur2`, `CRC32` or `FNV1a` in `spec.partitioner`. Otherwise it keeps its partition number, unless the target is partitioned differently from the origin: then `Murmur2` places the key, or with `Custom` the record is unroutable. The job's credentials are valid for these topics only.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["origin"]},
     )
     max_replays: int = Field(
@@ -92,3 +92,7 @@ class Destination(Model):
     target: str = Field(description="The topic that the dead letters are sent to.")
     target_id: str = Field(description="Kafka's id of the target topic.")
     partitions: int = Field(description="Number of partitions of the target topic.")
+    by_key: bool | None = Field(
+        default=None,
+        description="Whether records go to the partitions of their keys. Otherwise they keep the partition numbers that they had in `origin`, where the target has those partitions.",
+    )

@@ -209,7 +209,7 @@ class TopicSpec(Model):
     )
     partitioner: Partitioner | None = Field(
         default=None,
-        description="How writers choose the partition of a key: `Murmur2` (Java's default), `CRC32` (librdkafka's), `FNV1a` (Sarama's) or `Custom`. Sluice samples the log and reports writers that don't fit. Replays with `partitioning: ByKey` use it.",
+        description="How writers choose the partition of a key: `Murmur2` (Java's default), `CRC32` (librdkafka's), `FNV1a` (Sarama's) or `Custom`. Sluice samples the log and reports writers that don't fit. Copies with `partitioning: ByKey`, Redrives and `kubectl sluice topic produce` place keys by it.",
     )
     residency: list[Region] | None = Field(
         default=None,
@@ -243,6 +243,10 @@ class TopicStatus(Status):
         description="Whether Sluice created the topic for this object (`Created`) or found it in Kafka (`Adopted`). Missing if an earlier release of Sluice applied the object and didn't record this.",
     )
     partitions: int | None = Field(default=None, description="Number of partitions in Kafka.")
+    initial_partitions: int | None = Field(
+        default=None,
+        description="Number of partitions with which Sluice created the topic for this object. Missing if the topic was adopted or restored, or if an earlier release created it.",
+    )
     replicas: int | None = Field(default=None, description="Number of replicas of each partition in Kafka.")
     schema_: SchemaStatus | None = Field(
         alias="schema",

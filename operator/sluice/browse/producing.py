@@ -5,15 +5,12 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
-import zlib
 from collections import defaultdict, deque
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
-from functools import reduce
 from itertools import chain
 from typing import Final
 
-from kafka.partitioner.default import murmur2
 from kafka.protocol.producer import InitProducerIdRequest
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
@@ -21,10 +18,12 @@ from sluice.api.choices import Partitioner
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, check_error_code
 from sluice.kafka.record_errors import DeniedError, DoubtError
+from sluice.kafka.records.key_partition import find_partition
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.single_requests import produce_batch
 from sluice.plan.browse.record_input import InputLineError, NewRecord
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.text import format_count
 
 PATIENCE_SECONDS: Final = 60.0
@@ -39,16 +38,6 @@ _REMEDIES: Final = {
 }
 """Refusals of one record, which leave its whole batch unwritten."""
 _LOST_ORDER: Final = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH")
-
-
-def hash_key(key: bytes, partitioner: Partitioner) -> int:
-    """The number whose remainder by the topic's partitions is the key's partition."""
-    if partitioner is Partitioner.CRC32:
-        return zlib.crc32(key)
-    if partitioner is Partitioner.FNV1A:
-        hashed = reduce(lambda so_far, byte: (so_far ^ byte) * 0x01000193 & 0xFFFFFFFF, key, 0x811C9DC5)
-        return min(hashed, 2**32 - hashed)
-    return int(murmur2(key)) & 0x7FFFFFFF
 
 
 @dataclass
@@ -70,9 +59,11 @@ class RecordProducer:
         misplaced: records that were given another partition than that of their key.
     """
 
-    def __init__(self, session: KafkaSession, topic: TopicDescription, partitioner: Partitioner) -> None:
-        self._session, self._topic, self._partitioner = session, topic, partitioner
+    def __init__(self, session: KafkaSession, topic: TopicDescription, partitioner: Partitioner | None) -> None:
+        """``partitioner`` is that of the topic's writers; None if it isn't known."""
+        self._session, self._topic = session, topic
         self._count = len(topic.partitions)
+        self._placement = KeyPlacement(self._count, partitioner)
         self._keyless = secrets.randbelow(self._count)
         self._queues: dict[int, _PartitionQueue] = defaultdict(_PartitionQueue)
         self._connections = AsyncExitStack()
@@ -101,10 +92,10 @@ class RecordProducer:
         queue.batches[-1].append(record)
 
     def _choose_partition(self, record: NewRecord) -> int:
-        is_custom = self._partitioner is Partitioner.CUSTOM
-        by_key = None if record.key is None or is_custom else hash_key(record.key, self._partitioner) % self._count
+        placement = self._placement
+        by_key = find_partition(record.key, placement) if record.key is not None and placement.can_place_keys else None
         if record.partition is None:
-            if is_custom and record.key is not None:
+            if by_key is None and record.key is not None:
                 raise InputLineError(record.line, "the Topic's partitioner is Custom: set --partition for this key")
             return self._keyless if by_key is None else by_key
         if record.partition >= self._count:

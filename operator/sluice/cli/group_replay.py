@@ -29,11 +29,12 @@ from sluice.cli.kubectl_flags import (
 from sluice.cli.kubernetes import current_namespace, get_resource, with_kubernetes
 from sluice.cli.replay.create import ReplayFlags, replay_manifest, run_create
 from sluice.cli.replay.plan_output import describe_after_phase, print_plan
-from sluice.cli.replay.prompts import plan_dry_run
+from sluice.cli.replay.prompts import plan_dry_run, print_other_targets
 from sluice.cli.replay.watch import is_finished_dry_run, run_watch
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.group.start_positions import group_id
+from sluice.plan.replay.planning.waiting_start import name_takers
 from sluice.plan.text import format_count
 
 _WAIT_FIELD: Final = "waitForInactiveSeconds"
@@ -125,7 +126,9 @@ def run_group_replay(
         typer.echo(f"there is no plan yet: {describe_after_phase(trial)}", err=True)
     if dead_letter_topic is not None and (plan := trial.status.plan) is not None:
         if not plan.offsets:
-            typer.echo(f"no dead letters are waiting in {dead_letter_topic}")
+            typer.echo(
+                ": ".join(filter(None, (f"no dead letters are waiting in {dead_letter_topic}", name_takers(plan))))
+            )
             return 0
         waiting = format_count(plan.offsets, "dead letter", "are")
         typer.echo(f"up to {waiting} waiting in {dead_letter_topic}. To look first:", err=True)
@@ -134,9 +137,10 @@ def run_group_replay(
             typer.echo(f"  {look}", err=True)
     if request.dry_run:
         return print_plan(trial) if is_finished_dry_run(trial) else 1
+    print_other_targets(trial.spec)
     if dead_letter_topic and not yes and is_interactive() and not typer.confirm("Send them back?", err=True):
         return 1
-    if code := run_create(request, None, namespace, context, yes=yes):
+    if code := run_create(request, None, namespace, context, yes=yes, has_warned=True):
         return code
     try:
         return run_watch(request.name, namespace, context)

@@ -211,8 +211,9 @@ class Assignment:
         if (rules := self.rules.as_json()) is not None:
             value["rules"] = rules
         for way in value["redrive"]["ways"] if self.redrive else ():
-            if way["partitioner"] is None:
-                del way["partitioner"]
+            for optional in ("partitioner", "by_key"):
+                if not way[optional]:
+                    del way[optional]
         for optional in _OPTIONAL:
             if not value[optional]:
                 del value[optional]

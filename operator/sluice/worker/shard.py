@@ -10,6 +10,7 @@ from sluice.kafka.record_errors import PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
 from sluice.worker.assignment import Assignment, Slice
 from sluice.worker.errors import BadPlanError
@@ -156,5 +157,5 @@ def choose_routing(assignment: Assignment, s: Slice) -> Routing | None:
     partitioning = assignment.partitioning_of(s)
     if partitioning is None or partitioning.by_key is None:
         return None
-    partitioner = Partitioner(assignment.routes[s.topic].partitioner or Partitioner.MURMUR2)
-    return KeyRouting(partitioning.by_key, s.partition % partitioning.by_key, partitioner)
+    declared = assignment.routes[s.topic].partitioner
+    return KeyRouting(KeyPlacement(partitioning.by_key, Partitioner(declared) if declared else None), s.partition)

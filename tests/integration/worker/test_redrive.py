@@ -190,7 +190,7 @@ async def test_what_sluice_itself_left_out_goes_to_the_target_that_it_was_meant_
     to = {"format": "Sluice", "topics": [{"origin": origin, "target": corrected}]}
     await done(here, await redrive(here, "on", dlq, to, headers=kept), tmp_path, guarded)
     assert plain(records(await asyncio.to_thread(read_back, guarded, corrected))) == {
-        1: [(b"a", b"1", ("own", b"x"), ("reason", b"it isn't what the schema says"), (COUNT, b"1"))]
+        0: [(b"a", b"1", ("own", b"x"), ("reason", b"it isn't what the schema says"), (COUNT, b"1"))]  # by its key
     }
 
 

@@ -159,6 +159,27 @@ def test_who_types_can_look_at_dead_letters_before_they_are_sent(shop: Shop, mon
     assert len(shop.specs("ReplayJob")) == 1
 
 
+@pytest.mark.parametrize(
+    "command", ["group redrive billing", "replay create trial --cluster kafka/main --dead-letters-of billing --yes"]
+)
+def test_a_redrive_to_another_topic_warns_once_that_nothing_will_wait(shop: Shop, command: str) -> None:
+    result = run(f"{command} --topic shop.orders=staging")
+    assert (result.exit_code, result.stderr.count("no longer count as waiting")) == (0, 1)
+
+
+def test_the_warning_about_another_topic_comes_before_the_question(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(group_replay, "is_interactive", lambda: True)
+    assert "no longer count as waiting" in run("group redrive billing --topic shop.orders=staging", "n\n").stderr
+    assert shop.specs("ReplayJob") == []
+
+
+def test_none_is_waiting_names_the_redrive_that_took_them(shop: Shop) -> None:
+    taken = "the dead letters were taken by ReplayJob shop/trial, which sent 4 records to staging"
+    shop.of_dry_run = planned((4, 4))
+    shop.of_dry_run["plan"]["warnings"] = ["another", taken]
+    assert run("group redrive billing").stdout == f"no dead letters are waiting in orders-dlq: {taken}\n"
+
+
 def test_a_dry_run_and_a_redrive_of_nothing_leave_no_object(shop: Shop) -> None:
     assert "at most 3 records" in run("group redrive billing --dry-run").stdout
     shop.of_dry_run = planned((4, 4))

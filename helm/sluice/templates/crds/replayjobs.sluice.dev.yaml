@@ -854,10 +854,11 @@ spec:
                     - SmallRye
                     type: string
                   topics:
-                    description: The topics that records may come from, and where they are sent. A record goes to the partition
-                      that its headers name, if that partition exists. Otherwise the partition is chosen by key, with `spec.partitioner`
-                      of the target's Topic (`Murmur2` unless set); with `Custom`, the record is unroutable. The job's credentials
-                      are valid for these topics only.
+                    description: 'The topics that records may come from, and where they are sent. A record goes to the partition
+                      of its key if the target''s Topic declares `Murmur2`, `CRC32` or `FNV1a` in `spec.partitioner`. Otherwise
+                      it keeps its partition number, unless the target is partitioned differently from the origin: then `Murmur2`
+                      places the key, or with `Custom` the record is unroutable. The job''s credentials are valid for these
+                      topics only.'
                     items:
                       description: Destination of the dead letters of one topic.
                       properties:
@@ -2043,6 +2044,10 @@ spec:
                           description: Number of partitions of the target topic.
                           type: integer
                           format: int64
+                        byKey:
+                          type: boolean
+                          description: Whether records go to the partitions of their keys. Otherwise they keep the partition
+                            numbers that they had in `origin`, where the target has those partitions.
                       required:
                       - origin
                       - target

@@ -397,8 +397,8 @@ spec:
                 type: string
               partitioner:
                 description: 'How writers choose the partition of a key: `Murmur2` (Java''s default), `CRC32` (librdkafka''s),
-                  `FNV1a` (Sarama''s) or `Custom`. Sluice samples the log and reports writers that don''t fit. Replays with
-                  `partitioning: ByKey` use it.'
+                  `FNV1a` (Sarama''s) or `Custom`. Sluice samples the log and reports writers that don''t fit. Copies with
+                  `partitioning: ByKey`, Redrives and `kubectl sluice topic produce` place keys by it.'
                 enum:
                 - Murmur2
                 - CRC32
@@ -514,6 +514,11 @@ spec:
               partitions:
                 type: integer
                 description: Number of partitions in Kafka.
+                format: int64
+              initialPartitions:
+                type: integer
+                description: Number of partitions with which Sluice created the topic for this object. Missing if the topic
+                  was adopted or restored, or if an earlier release created it.
                 format: int64
               replicas:
                 type: integer

@@ -12,7 +12,7 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import Final
 
-from sluice.api.choices import Delivery, Framing, Partitioner
+from sluice.api.choices import Delivery, Framing
 from sluice.browse.producing import RecordProducer
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.session import BrowseError
@@ -79,7 +79,7 @@ async def _prepare(to: Connected, given: InputFlags) -> tuple[RecordParser, Reco
     if spec is None:
         print_note(f"no Topic is known for {to.topic}, so no schema is checked, and keys are placed by Murmur2")
     framed_keys = bool(spec and spec.schema_ and spec.schema_.key_framing is Framing.CONFLUENT)
-    partitioner = (spec.partitioner if spec else None) or Partitioner.MURMUR2
+    partitioner = spec.partitioner if spec else None
     return RecordParser(given, schemas, framed_keys=framed_keys), RecordProducer(to.session, described, partitioner)
 
 

@@ -19,7 +19,14 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output
-from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_copy_again, may_repeat, may_skip
+from sluice.cli.replay.prompts import (
+    ask_offset_or_time,
+    has_offset,
+    may_copy_again,
+    may_repeat,
+    may_skip,
+    print_other_targets,
+)
 from sluice.kube.client import Kube
 from sluice.plan.bounds import (
     EARLIEST,
@@ -84,12 +91,19 @@ class ReplayFlags:
 
 
 def run_create(
-    request: ReplayFlags, output: str | None, namespace: str | None, context: str | None, *, yes: bool = False
+    request: ReplayFlags,
+    output: str | None,
+    namespace: str | None,
+    context: str | None,
+    *,
+    yes: bool = False,
+    has_warned: bool = False,
 ) -> int:
     """Create a ReplayJob, or print its manifest; return the exit code.
 
     The code is 2 if a number may be an offset or a time, and there is no terminal to ask on. With ``yes``, a Rewind may
-    skip records and another replay may write records a second time, without a prompt.
+    skip records and another replay may write records a second time, without a prompt. ``has_warned``: the caller has
+    said that a Redrive's dead letters go to other topics.
     """
     if refusal := describe_bad_name("ReplayJob", request.name):
         return print_failure(refusal)
@@ -98,6 +112,8 @@ def run_create(
     body = _validated_body(request)
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
+        if not has_warned:
+            print_other_targets(ReplayJobSpec.model_validate(body["spec"]))
         return asyncio.run(_create(request, body, context, yes=yes))
     request = _with_bounds(
         request, {flag: ask_offset_or_time(flag, offset, time) for flag, offset, time in _ambiguous_bounds(request)}

@@ -106,6 +106,11 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
         yield left
     for topic in found.topics or ():
         yield f"  {topic.offsets:,} of {topic.source}, to {topic.target}"
+    for route in found.destinations or ():
+        how = (
+            f"by key over its {format_count(route.partitions, 'partition')}" if route.by_key else "by partition number"
+        )
+        yield f"  dead letters of {route.origin} go to {route.target}, {how}"
     each: list[tuple[str, str, TopicPlan | ReplayPlan]] = [(sub.source, sub.target, sub) for sub in found.topics or ()]
     for read, written, of in each or [(source, target, found)]:
         if of.schema_hash:

@@ -16,7 +16,7 @@ import typer
 
 from sluice.api.base import DRY_RUN_OF, ConditionType
 from sluice.api.objects import ReplayJob
-from sluice.api.replay import ENDED, Mode
+from sluice.api.replay import ENDED, Mode, ReplayJobSpec
 from sluice.cli.kubectl_flags import fail, is_interactive
 from sluice.cli.kubernetes import get_resource
 from sluice.cli.replay.plan_output import describe_ready, rewind_lines
@@ -25,6 +25,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.bounds import OFFSET, WAITING
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
+from sluice.plan.replay.planning.redrive import warn_of_other_targets
 
 KIND: Final = "ReplayJob"
 _PLAN_SECONDS: Final = 20.0
@@ -113,6 +114,12 @@ async def may_skip(kube: Kube, body: Mapping[str, Any]) -> bool:
         err=True,
     )
     return False
+
+
+def print_other_targets(spec: ReplayJobSpec) -> None:
+    """Warn if a Redrive uses up dead letters without sending them back."""
+    for warning in warn_of_other_targets(spec):
+        typer.echo(f"warning: {warning}", err=True)
 
 
 async def may_repeat(kube: Kube, body: Mapping[str, Any]) -> bool:

@@ -130,7 +130,14 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
     declared = plan.partitioners or {}
     ways = tuple(
         RedriveRoute(
-            to.origin, to.target, to.target_id, to.partitions, limits[to.target], to.origin_id, declared.get(to.target)
+            to.origin,
+            to.target,
+            to.target_id,
+            to.partitions,
+            limits[to.target],
+            to.origin_id,
+            declared.get(to.target),
+            bool(to.by_key),
         )
         for to in plan.destinations or ()
     )

@@ -36,6 +36,7 @@ from sluice.plan.topic.partitioners import (
     assess_keys,
     choose_baseline,
     explain_writers,
+    find_initial_partitions,
 )
 
 SAMPLE_SECONDS: Final = 300.0
@@ -207,7 +208,8 @@ class LogSampler(_DeliveryStep):
         verdicts = {ConditionType.WRITERS_FIT: assess_writers(writers, spec.delivery)} if spec.delivery else {}
         if spec.partitioner in HASHES:
             await asyncio.to_thread(explain_writers, writers, baseline, count)
-            verdicts[ConditionType.KEYS_FIT] = assess_keys(writers, baseline, count)
+            initial = find_initial_partitions(topic, found.id)
+            verdicts[ConditionType.KEYS_FIT] = assess_keys(writers, baseline, count, initial)
         self._measure(topic.key, writers, with_keys=spec.partitioner in HASHES)
         read = (
             f"Sluice read {format_count(tally.counts.records, 'committed record')} near the ends of {len(chosen)} of"

@@ -24,6 +24,7 @@ from sluice.plan.topic.adoption import describe_needed_consent, explain_protecte
 from sluice.plan.topic.changes import TopicChanges, kafka_name
 from sluice.plan.topic.config_changes import managed_keys
 from sluice.plan.topic.config_validation import find_doubtful_limits
+from sluice.plan.topic.partitioners import find_initial_partitions
 from sluice.plan.topic.retention_change import (
     applied_generation,
     applied_retention,
@@ -90,6 +91,7 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
             topic_id=found.id or None,
             origin=TopicOrigin.CREATED if plan.create else topic_origin(topic, found),
             partitions=plan.partitions or len(found.partitions),
+            initial_partitions=len(found.partitions) if plan.create else find_initial_partitions(topic, found.id),
             replicas=found.replication_factor,
             retention=applied_retention(topic, plan.retention, plan.refused),
             retention_generation=applied_generation(topic, plan.refused | plan.ignored),

@@ -12,13 +12,20 @@ from numpy.typing import NDArray
 from sluice.api.choices import Partitioner
 from sluice.kafka.records.codec import Ints
 from sluice.kafka.records.columns import RecordColumns
+from sluice.kafka.records.key_partition import FNV_BASIS, FNV_PRIME, hash_fnv1a
+from sluice.plan.key_placement import KeyPlacement
 
 _HASHED_TOGETHER: Final = 256
 """Bytes of a key; longer ones, which are rare, are hashed one by one."""
 _M: Final = np.uint32(0x5BD1E995)
 _SEED: Final = 0x9747B28C
-_FNV_BASIS: Final = 0x811C9DC5
-_FNV_PRIME: Final = 0x01000193
+
+
+def find_partitions(columns: RecordColumns, keyed: Ints, placement: KeyPlacement) -> Ints:
+    """The partition of each of the records ``keyed``. Raises ValueError unless ``placement.can_place_keys``."""
+    if placement.partitions == 1:
+        return np.zeros(len(keyed), np.int64)
+    return hash_for_partitions(columns, keyed, placement.partitioner) % placement.partitions
 
 
 def hash_for_partitions(columns: RecordColumns, asked: Ints, partitioner: Partitioner) -> Ints:
@@ -36,16 +43,13 @@ def hash_for_partitions(columns: RecordColumns, asked: Ints, partitioner: Partit
 
 
 def _fnv1a(data: bytes, at: Ints, sizes: Ints) -> NDArray[np.uint32]:
-    hashes, view = np.full(len(at), _FNV_BASIS, np.uint32), np.frombuffer(data, np.uint8)
+    hashes, view = np.full(len(at), FNV_BASIS, np.uint32), np.frombuffer(data, np.uint8)
     rows = np.flatnonzero(sizes <= _HASHED_TOGETHER)
     for byte in range(int(sizes[rows].max(initial=0))):
         rows = rows[sizes[rows] > byte]
-        hashes[rows] = (hashes[rows] ^ view[at[rows] + byte]) * np.uint32(_FNV_PRIME)
+        hashes[rows] = (hashes[rows] ^ view[at[rows] + byte]) * np.uint32(FNV_PRIME)
     for row in np.flatnonzero(sizes > _HASHED_TOGETHER).tolist():
-        hashed = _FNV_BASIS
-        for byte in data[at[row] : at[row] + sizes[row]]:
-            hashed = (hashed ^ byte) * _FNV_PRIME & 0xFFFFFFFF
-        hashes[row] = hashed
+        hashes[row] = hash_fnv1a(data[at[row] : at[row] + sizes[row]])
     return hashes
 
 

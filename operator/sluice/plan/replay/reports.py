@@ -28,6 +28,7 @@ from sluice.plan.replay.planning.range_and_target_warnings import (
     explain_empty_plan,
 )
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
+from sluice.plan.replay.planning.waiting_start import name_takers
 from sluice.plan.text import format_count
 from sluice.plan.times import format_rfc3339, format_time, to_utc
 
@@ -306,7 +307,12 @@ def describe_outcome(goal: str, plan: ReplayPlan, measured: ReplayProgress, bega
     if not measured.records and not left_out:
         left_out.append(explain_empty_plan(plan) or f"{NOTHING}: {_explain_no_records(plan)}")
     written = [twice, describe_short_retention(plan)] if measured.records else []
-    less = [describe_empty_topics(plan), describe_unread_offsets(plan), describe_curtailed_range(plan)]
+    less = [
+        describe_empty_topics(plan),
+        describe_unread_offsets(plan),
+        describe_curtailed_range(plan),
+        name_takers(plan),
+    ]
     return "; ".join([copied, *filter(None, written), *left_out, *filter(None, less)])
 
 

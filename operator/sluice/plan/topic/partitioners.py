@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from sluice.api.choices import Partitioner
+from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic_verification import WriterKind
 from sluice.plan.text import format_count, join_some
@@ -132,8 +133,18 @@ def name_fit(fit: PartitionerFit | None, partitions: int) -> str:
     return f"{fit.partitioner}{over}"
 
 
-def assess_keys(writers: Collection[WriterTally], declared: Partitioner, partitions: int) -> DeliveryVerdict:
-    """Whether the records of explained writers are where a known partitioner puts their keys."""
+def find_initial_partitions(topic: Topic, topic_id: str | None) -> int | None:
+    """The number of partitions with which Sluice created the topic that has this id; None if that isn't known."""
+    return topic.status.initial_partitions if topic_id and topic_id == topic.status.topic_id else None
+
+
+def assess_keys(
+    writers: Collection[WriterTally], declared: Partitioner, partitions: int, initial: int | None = None
+) -> DeliveryVerdict:
+    """Whether the records of explained writers are where a known partitioner puts their keys.
+
+    ``initial`` is the number of partitions with which the topic was created, if that is known.
+    """
     keyed, misplaced = sum(writer.keyed for writer in writers), sum(writer.misplaced for writer in writers)
     if partitions == 1:
         message = "the topic has one partition, which keeps all keys in order and shows no writer's partitioner"
@@ -152,10 +163,23 @@ def assess_keys(writers: Collection[WriterTally], declared: Partitioner, partiti
     ]:
         remedy = f"Configure each writer with {declared}, or correct spec.partitioner"
         return DeliveryVerdict(False, Reason.WRONG_PARTITIONER, f"{where}: {join_some(wrong, 3)}. {remedy}")
+    if narrow := [
+        f"{name_fit(fit, partitions)} fits {writer}"
+        for writer, fit in found
+        if fit is not None and fit.partitions < (initial or 0)
+    ]:
+        why = (
+            "The topic never had so few partitions: a replay has kept the partition numbers of another topic, or a"
+            " writer uses only some partitions. Copy with target.partitioning: ByKey, or correct the writer"
+        )
+        return DeliveryVerdict(False, Reason.WRONG_PARTITIONER, f"{where}: {join_some(narrow, 3)}. {why}")
     if unknown := [str(writer) for writer, fit in found if fit is None]:
         why = "The partitioner is a custom one, partitions were chosen explicitly, or the records are too few to tell"
         message = f"{where}, and no known partitioner fits {join_some(unknown, 3)}. {why}"
         return DeliveryVerdict(None, Reason.UNKNOWN_PARTITIONER, message)
     earlier = join_some([f"{name_fit(fit, partitions)} fits {writer}" for writer, fit in found], 3)
-    why = f"They were written before the topic had {partitions} partitions, or by a writer that uses only some of them"
+    why = (
+        f"They were written before the topic had {partitions} partitions, by a replay that kept the partition numbers"
+        " of another topic, or by a writer that uses only some partitions"
+    )
     return DeliveryVerdict(None, Reason.PARTITIONS_ADDED, f"{where}: {earlier}. {why}")

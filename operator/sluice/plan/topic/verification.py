@@ -95,7 +95,8 @@ def sum_up_pass(
     writers = sorted(counts.writers.values(), key=lambda w: (not is_unfit(w, spec.delivery), -w.misplaced, -w.records))
     explain_writers(writers, baseline, partitions)
     verdicts = [assess_writers(writers, spec.delivery)] if spec.delivery and writers else []
-    verdicts += [assess_keys(writers, baseline, partitions)] if spec.partitioner in HASHES and writers else []
+    if spec.partitioner in HASHES and writers:
+        verdicts.append(assess_keys(writers, baseline, partitions, topic.status.initial_partitions))
     problems = [verdict.message for verdict in verdicts if verdict.is_true is False]
     doubts = [verdict.message for verdict in verdicts if verdict.is_true is None]
     doubts += [] if writers or unread else ["the topic has no records to judge"]

@@ -219,7 +219,9 @@ class RedriveRoute:
     max_batch_bytes: int
     origin_id: str | None = None
     partitioner: str | None = None
-    """The hash of keys whose partition the target lacks, unless it is Murmur2."""
+    """The target's partitioner, unless it is Murmur2."""
+    by_key: bool = False
+    """Whether keys choose the partition even if the target has the one that the headers name."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Routing in a redrive: each dead letter goes to the partition that its headers name, or is left out."""
+"""Routing in a redrive: each dead letter goes to the partition of its key or of its headers, or is left out."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.kafka.records.codec import Ints
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.kafka.records.key_hashes import hash_for_partitions
+from sluice.kafka.records.key_hashes import find_partitions
+from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, invalid_sample
 from sluice.plan.schema.compiled import Violation
@@ -52,6 +53,25 @@ class _Letter(NamedTuple):
     replays: int
     time_ms: int | None
     lack: MissingOriginal | None
+    has_key: bool
+
+
+class _Target(NamedTuple):
+    """The target topic of one origin. ``first`` is the index of its partition 0 among those of all targets."""
+
+    first: int
+    placement: KeyPlacement
+    by_key: bool
+
+    def keeps(self, partition: int) -> bool:
+        """Whether the records of this partition of the origin go to the partition of the same number."""
+        return not self.by_key and partition < self.placement.partitions
+
+    def can_move(self, letter: _Letter) -> bool:
+        """Whether Sluice can choose a partition for a record that doesn't keep its number."""
+        if self.by_key:
+            return self.placement.can_place_keys or not letter.has_key
+        return self.placement.known is not Partitioner.CUSTOM
 
 
 class RedriveRouting:
@@ -65,8 +85,14 @@ class RedriveRouting:
         self._where = where
         firsts = [0, *accumulate(way.partitions for way in rules.ways)]
         self.destinations: int = firsts[-1]
-        self._ways = {way.origin: (first, way.partitions) for way, first in zip(rules.ways, firsts, strict=False)}
-        self._partitioners = {way.origin: Partitioner(way.partitioner or Partitioner.MURMUR2) for way in rules.ways}
+        self._ways = {
+            way.origin: _Target(
+                first,
+                KeyPlacement(way.partitions, Partitioner(way.partitioner) if way.partitioner else None),
+                way.by_key,
+            )
+            for way, first in zip(rules.ways, firsts, strict=False)
+        }
         origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
         self.originals = OriginalRestorer(origin_ids) if origin_ids else None
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
@@ -128,20 +154,22 @@ class RedriveRouting:
     def _letters(self, columns: RecordColumns, chosen: Ints) -> list[_Letter]:
         data, lacks = columns.data, self.originals.lacks if self.originals else {}
         points = (columns.key_sizes < 0) & (columns.value_sizes < 0) & (self.originals is not None)
+        keyed = columns.key_sizes >= 0
         places = (
-            c[chosen].tolist() for c in (columns.headers_at, columns.ends, columns.counts, columns.offsets, points)
+            c[chosen].tolist()
+            for c in (columns.headers_at, columns.ends, columns.counts, columns.offsets, points, keyed)
         )
         letters = []
-        for at, end, count, offset, pointing in zip(*places, strict=True):
+        for at, end, count, offset, pointing, has_key in zip(*places, strict=True):
             headers = read_headers(data, at, end, count)
             origin, time_ms = read_origin(self._format, data, headers), read_original_time(self._format, data, headers)
             if pointing and origin is not None and origin.offset is None:
                 origin = None
-            letters.append(_Letter(origin, count_replays(data, headers), time_ms, lacks.get(offset)))
+            letters.append(_Letter(origin, count_replays(data, headers), time_ms, lacks.get(offset), has_key))
         return letters
 
     def _destination(self, letter: _Letter) -> int:
-        """Index of a record's target partition: the original one, or the topic's first if the original is gone."""
+        """Index of a record's target partition. `_by_key` then corrects it where the key decides."""
         origin = letter.origin
         if letter.replays >= self._rules.max_replays:
             return UnroutedReason.EXHAUSTED
@@ -149,26 +177,23 @@ class RedriveRouting:
             return UnroutedReason.UNROUTABLE
         if letter.lack in (MissingOriginal.GONE, MissingOriginal.YOUNGER):
             return UnroutedReason.UNRESOLVABLE
-        first, count = self._ways[origin.topic]
-        if origin.partition < count:
-            return first + origin.partition
-        return UnroutedReason.UNROUTABLE if self._partitioners[origin.topic] is Partitioner.CUSTOM else first
+        target = self._ways[origin.topic]
+        if target.keeps(origin.partition):
+            return target.first + origin.partition
+        if not target.can_move(letter):
+            return UnroutedReason.UNROUTABLE
+        return target.first + target.placement.place_keyless(origin.partition)
 
     def _by_key(self, columns: RecordColumns, chosen: Ints, letters: Sequence[_Letter], destinations: Ints) -> None:
-        """Choose target partitions by key where the original partition isn't there any more."""
-        moved: dict[Partitioner, list[tuple[int, int, int, int]]] = defaultdict(list)
-        for index, letter in enumerate(letters):
-            if destinations[index] >= 0 and letter.origin is not None:
-                first, count = self._ways[letter.origin.topic]
-                if letter.origin.partition >= count:
-                    moved[self._partitioners[letter.origin.topic]].append(
-                        (index, first, count, letter.origin.partition)
-                    )
-        for partitioner, some in moved.items():
-            hashes = hash_for_partitions(columns, chosen[[index for index, *_ in some]], partitioner)
-            for (index, first, count, partition), hashed in zip(some, hashes.tolist(), strict=True):
-                keyed = columns.key_sizes[chosen[index]] >= 0
-                destinations[index] = first + (hashed if keyed else partition) % count
+        """Choose target partitions by key for the records that don't keep their partition number."""
+        moved: dict[_Target, list[int]] = defaultdict(list)
+        for index, (letter, destination) in enumerate(zip(letters, destinations.tolist(), strict=True)):
+            if destination >= 0 and letter.has_key and letter.origin is not None:
+                target = self._ways[letter.origin.topic]
+                if not target.keeps(letter.origin.partition):
+                    moved[target].append(index)
+        for target, indexes in moved.items():
+            destinations[indexes] = target.first + find_partitions(columns, chosen[indexes], target.placement)
 
     def _wrong(self, columns: RecordColumns, chosen: Ints, destinations: Ints) -> Wrong:
         """The ``chosen`` records that violate the schema of their target topic."""
@@ -176,7 +201,7 @@ class RedriveRouting:
             return ()
         findings: list[tuple[int, Violation]] = []
         for way in self._rules.ways:
-            first, count = self._ways[way.origin]
+            first, count = self._ways[way.origin].first, way.partitions
             among = np.zeros(len(columns), np.bool_)
             among[chosen[(destinations >= first) & (destinations < first + count)]] = True
             findings += self._values.validate(columns, among, way.target)
@@ -198,9 +223,9 @@ class RedriveRouting:
         if origin.topic not in self._ways:
             return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics"
         if letter.lack not in (MissingOriginal.GONE, MissingOriginal.YOUNGER):
-            return (
-                f"its target has no partition {origin.partition}, and partitioner: Custom, so Sluice can't choose one"
-            )
+            differs = self._ways[origin.topic].by_key
+            why = "isn't partitioned like its origin" if differs else f"has no partition {origin.partition}"
+            return f"its target {why}, and has partitioner: Custom, so Sluice can't choose a partition"
         pointer = f"it points to offset {origin.offset} of {topic}-{origin.partition}"
         if letter.lack is MissingOriginal.YOUNGER:
             return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"

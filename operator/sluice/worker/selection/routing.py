@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
-from sluice.api.choices import Partitioner
+from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import InvalidSample
 from sluice.plan.schema.compiled import Violation
 
@@ -58,12 +58,16 @@ class Routing(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class KeyRouting:
-    """Routes by the key's hash, as clients with that partitioner do. Keyless records go to ``otherwise``."""
+    """Routes by key, as the target's writers do. Keyless records go by the number of their ``source`` partition."""
 
-    destinations: int
-    otherwise: int
-    partitioner: Partitioner = Partitioner.MURMUR2
+    placement: KeyPlacement
+    source: int
     originals: None = None
+
+    @property
+    def destinations(self) -> int:
+        """Number of target partitions."""
+        return self.placement.partitions
 
     def limit(self, destination: int) -> int | None:
         """Always None: the plan's batch size limit applies to every partition of the target topic."""
@@ -72,9 +76,9 @@ class KeyRouting:
         """Target partitions of the ``chosen`` records; every record gets one."""
         import numpy as np  # which a replay of whole batches does without
 
-        from sluice.kafka.records.key_hashes import hash_for_partitions
+        from sluice.kafka.records.key_hashes import find_partitions
 
-        target_partitions = np.full(len(chosen), self.otherwise, np.int64)
+        target_partitions = np.full(len(chosen), self.placement.place_keyless(self.source), np.int64)
         keyed = np.nonzero(columns.key_sizes[chosen] >= 0)[0]
-        target_partitions[keyed] = hash_for_partitions(columns, chosen[keyed], self.partitioner) % self.destinations
+        target_partitions[keyed] = find_partitions(columns, chosen[keyed], self.placement)
         return RoutedRecords(columns, chosen, target_partitions)

@@ -3,6 +3,7 @@
 import pytest
 
 from sluice.api.choices import Partitioner
+from sluice.plan.replay.planning import redrive
 from sluice.worker.shard import choose_routing
 from tests.unit.engine.replay.replays import add_targets, put_topic, start_replay
 from tests.unit.engine.replay.rewind.rewinds import add_rewind
@@ -58,7 +59,7 @@ async def test_by_key_freezes_the_declared_partitioner_and_murmur2_changes_no_ha
     put_topic(world, partitioner="FNV1a")
     await world.job.reconcile_until("Running")
     told = world.job.plan_of_workers()
-    assert choose_routing(told, told.slices[0]).partitioner is Partitioner.CRC32
+    assert choose_routing(told, told.slices[0]).placement.partitioner is Partitioner.CRC32
 
 
 async def test_by_key_is_refused_for_a_custom_partitioner_and_a_redrive_is_told_of_it(world):
@@ -72,14 +73,79 @@ async def test_by_key_is_refused_for_a_custom_partitioner_and_a_redrive_is_told_
 
 async def test_workers_of_an_earlier_release_can_read_a_redrive_without_partitioners(world):
     await start_replay(world, **REDRIVE)
-    assert "partitioner" not in world.job.plan_of_workers().to_json()
+    assert not any(name in world.job.plan_of_workers().to_json() for name in ("partitioner", "by_key"))
 
 
-async def test_preserved_partitions_warn_if_they_would_split_keys(world):
+@pytest.mark.parametrize("declared", [{}, {"partitioner": "Murmur2"}])
+async def test_preserved_partitions_warn_if_they_would_split_keys(world, declared):
     add_targets(world, "wide")
     world.kafka.add_partitions("wide", 6)
     for name, warns in (("target", False), ("wide", True)):
-        put_topic(world, topicName=name, partitioner="Murmur2")
+        put_topic(world, topicName=name, **declared)
         world.job.apply(uid=name, target={"topic": name}, dryRun=True)
         await world.job.reconcile()
         assert ("in two partitions" in str(world.job.status["plan"].get("warnings"))) == warns
+
+
+def redrive_from(origin, format_="Connect"):
+    return REDRIVE | {"redrive": {"format": format_, "topics": [{"origin": origin, "target": "target"}]}}
+
+
+@pytest.mark.parametrize(
+    ("origin", "of_origin", "of_target", "by_key", "warning"),
+    [
+        ("target", None, None, False, None),
+        ("target", None, "Murmur2", True, None),
+        ("target", None, "Custom", False, None),
+        ("alike", None, None, False, "keep their partition numbers"),
+        ("alike", "CRC32", None, False, "keep their partition numbers"),
+        ("alike", "CRC32", "FNV1a", True, None),
+        ("alike", "Custom", "Custom", False, "keep their partition numbers"),
+        ("alike", "CRC32", "Custom", True, "that have a key are unroutable"),
+        ("narrow", None, None, True, "over its 3 partitions with Murmur2"),
+        ("narrow", None, "CRC32", True, None),
+        ("narrow", "Custom", "Custom", True, "that have a key are unroutable"),
+        ("gone", None, None, True, "over its 3 partitions with Murmur2"),
+    ],
+)
+async def test_a_redrive_places_keys_as_the_targets_writers_do_or_warns(
+    world, origin, of_origin, of_target, by_key, warning
+):
+    add_targets(world, "alike")
+    world.kafka.create_topic("narrow", 2)
+    for name, partitioner in ((origin, of_origin), ("target", of_target)):
+        if partitioner:
+            put_topic(world, topicName=name, partitioner=partitioner)
+    await start_replay(world, **redrive_from(origin))
+    assert [way.by_key for way in world.job.plan_of_workers().redrive.ways] == [by_key]
+    said = [text for text in world.job.status["plan"]["warnings"] if "partition" in text and "dead letters of" in text]
+    assert [warning in text for text in said] == ([True] if warning else [])
+
+
+@pytest.mark.parametrize(
+    ("topic", "format_", "warning"),
+    [
+        ({"partitions": 3, "allowPartitions": 3}, "Connect", "Partitions were added"),
+        ({}, "Sluice", "place keys differently"),
+    ],
+)
+async def test_numbers_are_kept_with_a_warning_if_a_topic_of_that_name_was_partitioned_differently(
+    world, topic, format_, warning
+):
+    put_topic(world, **topic)
+    await start_replay(world, **redrive_from("target", format_))
+    assert warning in str(world.job.status["plan"]["warnings"])
+
+
+async def test_a_redrive_that_an_earlier_release_has_planned_keeps_its_partition_numbers(world, monkeypatch):
+    put_topic(world, partitioner="CRC32")
+    with monkeypatch.context() as earlier:
+        earlier.setattr(redrive, "must_redrive_by_key", lambda *_: False)
+        await start_replay(world, **redrive_from("gone"))
+    plan, told = world.job.status["plan"], world.job.plan_of_workers()
+    world.delete(*world.job.workers())
+    world.restart()
+    await world.job.reconcile(3)
+    assert world.job.workers()
+    assert (world.job.status["plan"], world.job.plan_of_workers().redrive) == (plan, told.redrive)
+    assert not told.redrive.ways[0].by_key

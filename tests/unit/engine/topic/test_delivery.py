@@ -10,7 +10,7 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.doctor.object_advice import diagnose_object
 from tests.simulation.kafka import NewRecord
-from tests.unit.engine.topic.keyed_logs import KEY, SAFE, make_topic_world, sample_again, write_keys
+from tests.unit.engine.topic.keyed_logs import HASHES, KEY, SAFE, make_topic_world, sample_again, write_keys
 from tests.unit.engine.world import World
 
 
@@ -150,6 +150,19 @@ async def test_records_from_before_partitions_were_added_are_recognized_until_ne
     write_keys(world, "CRC32", range(900))
     await sample_again(world)
     assert world.condition(KEY, "KeysFit") == ("True", "Kept")
+
+
+async def test_keys_over_fewer_partitions_than_the_topic_ever_had_are_not_blamed_on_its_growth():
+    world = await make_topic_world(12, partitioner="Murmur2")
+    for key in (b"customer-%d" % number for number in range(60)):
+        world.kafka.produce("orders", HASHES["Murmur2"](key) % 3, NewRecord(key, b"v"))
+    await sample_again(world)
+    assert world.condition(KEY, "KeysFit") == ("False", "WrongPartitioner")
+    assert "Murmur2 over 3 partitions" in world.message(KEY, "KeysFit")
+    world.kafka.delete_topic("orders")
+    world.kafka.create_topic("orders", 12)
+    await sample_again(world)
+    assert "initialPartitions" not in world.status(KEY)
 
 
 async def test_null_and_empty_keys_and_a_single_partition_prove_nothing():

@@ -11,13 +11,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from kafka.partitioner.default import murmur2
 
-from sluice.api.choices import DeadLetterFormat
+from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.headers import prefix_length, read_headers
+from sluice.kafka.records.key_partition import find_partition
 from sluice.kafka.records.records import Record, content_of, varint, write_batch
 from sluice.kafka.records.rows import read_row
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
 from sluice.plan.schema.schema import Schema
 from sluice.worker.assignment import Assignment
@@ -474,3 +476,20 @@ def test_a_letter_whose_partition_is_gone_goes_by_the_declared_partitioner(parti
         assert "partitioner: Custom" in str(routed.samples[0])
     else:
         assert routed.destinations.tolist() == [HASHES[partitioner](key) % 3 for key in sent]
+
+
+@pytest.mark.parametrize("partitioner", ["Murmur2", "CRC32", "FNV1a", "Custom"])
+@pytest.mark.parametrize("partitions", [1, 3, 12])
+def test_by_key_the_former_partition_counts_only_for_records_without_a_key(partitioner, partitions):
+    sent = [None, b"", b"\xff" * 300, *(b"key-%d" % number for number in range(30))]
+    letters = [as_row(key, b"v", RecordOrigin("payments", 4), None, 0) for key in sent]
+    way = replace(WAYS[1], partitions=partitions, partitioner=partitioner, by_key=True)
+    pieces = redriven([Laid(letters, 0)], replace(RULES, ways=(WAYS[0], way)))
+    found = {row[0]: piece.destination - 3 for piece in pieces if piece.view for row in rows_of([piece])}
+    placed = [] if partitioner == "Custom" and partitions > 1 else sent[1:]
+    assert found == {None: 4 % partitions} | {key: HASHES[partitioner](key) % partitions for key in placed}
+    assert sum(piece.unroutable for piece in pieces) == len(sent) - len(found)
+    if partitioner != "Custom":
+        assert all(
+            find_partition(key, KeyPlacement(partitions, Partitioner(partitioner))) == found[key] for key in placed
+        )

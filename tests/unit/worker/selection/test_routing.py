@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from kafka.partitioner.default import murmur2
 
 from sluice.kafka.replay_positions import Position
+from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment, KafkaAccess, Partitioning, Slice, TopicRoute
 from sluice.worker.selection.deduplication import Deduplicator
@@ -44,11 +45,11 @@ def rows_by_destination(pieces: list[OutputBatch]) -> dict[int, list[Row]]:
 def test_each_record_comes_once_and_those_of_a_key_in_order(
     log: list[Laid], destinations: int, data: st.DataObject
 ) -> None:
-    by = KeyRouting(destinations, data.draw(st.integers(0, destinations - 1)))
+    by = KeyRouting(KeyPlacement(destinations), data.draw(st.integers(0, destinations - 1)))
     expected: dict[int, list[Row]] = defaultdict(list)
     for laid in log:
         for row in laid.rows:
-            expected[by.otherwise if row[0] is None else (murmur2(row[0]) & 0x7FFFFFFF) % destinations].append(row)
+            expected[by.source if row[0] is None else (murmur2(row[0]) & 0x7FFFFFFF) % destinations].append(row)
     pieces = shared_out(log_bytes(log), by)
     assert rows_by_destination(pieces) == expected
     assert sum(piece.records for piece in pieces) == sum(len(laid.rows) for laid in log)
@@ -58,7 +59,7 @@ def test_each_record_comes_once_and_those_of_a_key_in_order(
 @settings(deadline=None)
 def test_the_position_moves_only_where_all_before_it_was_written(log: list[Laid], destinations: int) -> None:
     rules = RecordRules(key=BytesMatch(prefix=("a",)), mark="ns/job")
-    pieces = shared_out(log_bytes(log), KeyRouting(destinations, 0), rules)
+    pieces = shared_out(log_bytes(log), KeyRouting(KeyPlacement(destinations), 0), rules)
     rows = [row for laid in log for row in laid.rows]
     taken = [(row[0] or b"").startswith(b"a") for row in rows]
     written = left_out = position = 0
@@ -80,7 +81,10 @@ def test_the_position_moves_only_where_all_before_it_was_written(log: list[Laid]
 def test_what_is_left_out_is_told_once_with_the_last_share(log: list[Laid], destinations: int) -> None:
     dead = DeadLetterTopic("dead", "id", LIMIT, "ns/job")
     rules = RecordRules(key=BytesMatch(prefix=("a",)), values=ValueRule(SCHEMA, "DeadLetter", dead_letters=dead))
-    whole, shared = pieces_of(log_bytes(log), rules), shared_out(log_bytes(log), KeyRouting(destinations, 0), rules)
+    whole, shared = (
+        pieces_of(log_bytes(log), rules),
+        shared_out(log_bytes(log), KeyRouting(KeyPlacement(destinations), 0), rules),
+    )
     assert told(shared) == told(whole)
     assert letters(shared) == letters(whole)
     assert not any(piece.letters or piece.invalid or piece.filtered for piece in shared if not piece.ends)
@@ -104,7 +108,7 @@ def test_the_latest_of_each_key_is_the_latest_of_its_source_partition(log: list[
     plain = PartitionSelection(10**6, None, None, LIMIT, "t-3", rules, "t/3", deduplicator)
     for batches, position, _ in plain.groups(memoryview(bytearray(data)), 0, (), frozenset()):
         deduplicator.learn_range(*plain.opened(batches, position))
-    shared = replace(plain, routing=KeyRouting(destinations, 0))
+    shared = replace(plain, routing=KeyRouting(KeyPlacement(destinations), 0))
     latest = {row[0]: row for laid in log for row in laid.rows if row[0] is not None}
     found = rows_by_destination(list(shared.output_batches(memoryview(bytearray(data)), 0, ())))
     assert {row[0]: row for of in found.values() for row in of} == latest
@@ -134,7 +138,7 @@ def test_source_partitions_share_their_destinations_since_a_thousand_times_a_tho
 
 def test_records_without_a_key_go_by_their_partition_so_that_they_stay_in_order() -> None:
     plan = assignment(Partitioning(by_key=2))
-    assert [choose_routing(plan, s) for s in plan.slices] == [KeyRouting(2, 0), KeyRouting(2, 1), KeyRouting(2, 0)]
+    assert [choose_routing(plan, s) for s in plan.slices] == [KeyRouting(KeyPlacement(2), n) for n in range(3)]
     assert [destination.place.partition for destination in register_destinations(plan)[2]] == [0, 1]
 
 

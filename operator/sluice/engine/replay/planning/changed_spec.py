@@ -344,7 +344,8 @@ async def add_waiting_start(context: Context, admin: KafkaAdmin, job: ReplayJob,
     wanted = {n: p for n, p in observed.partitions.items() if starts_at_waiting(job.spec.source.range, n)}
     start = WaitingStart(job.spec, observed.source.id, {n: p.earliest for n, p in wanted.items()})
     await read_redrives(context, admin, job, start)
-    if (rival := start.find_rival({n: p.stable for n, p in wanted.items()})) is not None:
+    ends = {n: p.stable for n, p in wanted.items()}
+    if (rival := start.find_rival(ends)) is not None:
         raise WaitingError(
             Reason.PROGRESSING,
             f"ReplayJob {rival} has some of the waiting dead letters in its plan: this Redrive is planned when that"
@@ -358,7 +359,7 @@ async def add_waiting_start(context: Context, admin: KafkaAdmin, job: ReplayJob,
         n: replace(p, redriven=start.reached[n], oldest_ms=oldest.get(places[n], p.oldest_ms))
         for n, p in wanted.items()
     }
-    return replace(observed, partitions={**observed.partitions, **changed}, range_notes=tuple(start.warnings()))
+    return replace(observed, partitions={**observed.partitions, **changed}, range_notes=tuple(start.warnings(ends)))
 
 
 async def check_still_waiting(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> str | None:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from sluice.api.base import ClusterReference
 from sluice.api.choices import Delivery, Partitioner
 from sluice.api.objects import ReplayJob
+from sluice.api.replay import Mode
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.topic_policies import find_topics_with_field
+from sluice.engine.runtime.topic_policies import find_topic_objects, find_topics_with_field
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import written_topics
@@ -21,15 +23,33 @@ def find_at_most_once(context: Context, job: ReplayJob, names: Iterable[str]) ->
 
 
 def find_declared_delivery(context: Context, job: ReplayJob) -> DeclaredDelivery:
-    """The declarations for a Copy or a Redrive of one source topic. A partitioner of a later release is custom."""
-    spec, known = job.spec, {partitioner.value: partitioner for partitioner in Partitioner}
-    targets = _read_field(context, destination_cluster(spec), job, spec.targets, "partitioner")
-    source = _read_field(context, spec.cluster_ref, job, spec.sources, "partitioner")
+    """The declarations for a Copy or a Redrive of one source topic."""
+    spec, destination = job.spec, destination_cluster(job.spec)
+    sources = [topic.origin for topic in spec.redrive.topics] if spec.mode is Mode.REDRIVE else spec.sources
+    targets = find_topic_objects(context, context.clusters.resolve(destination, job.namespace), spec.targets)
     return DeclaredDelivery(
         find_at_most_once(context, job, written_topics(spec)),
-        {name: known.get(values[0], Partitioner.CUSTOM) for name, values in targets.items()},
-        next((known.get(values[0], Partitioner.CUSTOM) for values in source.values()), None),
+        _read_partitioners(context, destination, job, spec.targets),
+        _read_partitioners(context, spec.cluster_ref, job, sources),
+        [name for name, body in targets if _has_grown(body)],
     )
+
+
+def _has_grown(topic: Mapping[str, Any]) -> bool:
+    """Whether partitions were added. Of a topic that Sluice didn't create, only the consent to that shows it."""
+    status = topic.get("status") or {}
+    if "initialPartitions" in status:
+        return bool(status["initialPartitions"] != status.get("partitions"))
+    return "allowPartitions" in topic["spec"]
+
+
+def _read_partitioners(
+    context: Context, reference: ClusterReference, job: ReplayJob, names: Iterable[str]
+) -> dict[str, Partitioner]:
+    """The declared partitioners by topic. A partitioner of a later release counts as a custom one."""
+    known = {partitioner.value: partitioner for partitioner in Partitioner}
+    declared = _read_field(context, reference, job, names, "partitioner")
+    return {name: known.get(values[0], Partitioner.CUSTOM) for name, values in declared.items()}
 
 
 def _read_field(

@@ -10,7 +10,7 @@ from typing import Final
 
 from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
-from sluice.api.replay import Ordering, ReplayJobSpec
+from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.engine.replay.archive import OpenedSource
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.archived_log import ArchivedLog
@@ -105,7 +105,7 @@ async def observe_replay(
         target_writers=target.writers,
         scanned_offsets=await _count_scanned_offsets(admin, job.spec, target.topic, ranges),
         others=tuple(others),
-        origins={name: topics[name] for name in pointed},
+        origins=await _describe_origins(admin, job.spec, topics),
         open_transactions=open_transactions,
         snapshots=known,
         notes=(*notes, *unnoticed),
@@ -113,6 +113,21 @@ async def observe_replay(
         shared_kafka_id=await kafkas.find_shared_kafka_id(),
         archived=archived.source if archived else None,
     )
+
+
+async def _describe_origins(
+    admin: KafkaAdmin, spec: ReplayJobSpec, described: Mapping[str, TopicDescription]
+) -> dict[str, TopicDescription]:
+    """A Redrive's origins, without those that are gone or hidden: dead letters can go to another topic all the same."""
+    names = [topic.origin for topic in spec.redrive.topics] if spec.mode is Mode.REDRIVE else []
+    origins = {name: described[name] for name in names if name in described}
+    if others := [name for name in names if name not in origins]:
+        answers = await admin.each_topic(others)
+        for error in answers.errors.values():
+            if not isinstance(error, KafkaRefusedError):
+                raise error
+        origins |= answers.found
+    return origins
 
 
 async def _count_scanned_offsets(

@@ -179,7 +179,8 @@ def _plan_continuation(
         ],
         # Keys stay with the partitions that they were sent to, though there may be more by now.
         "target_partitions": last.plan.target_partitions,
-        "partitioners": last.plan.partitioners,
+        # A Redrive's destinations are planned afresh, and its partitioners belong to them.
+        "partitioners": whole.partitioners if whole.destinations else last.plan.partitioners,
         "warnings": [
             _describe_continuation(own, base.offsets - offsets, base.offsets, runs),
             *_merge_warnings(whole, base),

@@ -5,20 +5,38 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from sluice.api.choices import Partitioner
+from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.api.replay import Mode, ReplayJobSpec
+from sluice.api.replay_redrive import Destination
 from sluice.api.replay_target import TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.text import name_items
+from sluice.plan.key_placement import KeyPlacement
+from sluice.plan.text import format_count, name_items
 
 
 @dataclass(frozen=True)
 class DeclaredDelivery:
-    """The written topics that are ``AtMostOnce``, and the declared partitioners of the targets and of the source."""
+    """The declarations of a replay's Topics.
+
+    Attributes:
+        at_most_once: the written topics that are ``AtMostOnce``.
+        partitioners: those of the targets.
+        of_sources: the partitioners of a Copy's source, or of a Redrive's origins.
+        grown: the targets that are known to have had fewer partitions.
+    """
 
     at_most_once: tuple[str, ...] = ()
     partitioners: Mapping[str, Partitioner] = field(default_factory=dict)
-    of_source: Partitioner | None = None
+    of_sources: Mapping[str, Partitioner] = field(default_factory=dict)
+    grown: Collection[str] = ()
+
+    def place_in_target(self, topic: TopicDescription) -> KeyPlacement:
+        """The placement of keys in a target."""
+        return KeyPlacement(len(topic.partitions), self.partitioners.get(topic.name))
+
+    def place_in_source(self, topic: TopicDescription) -> KeyPlacement:
+        """The placement of keys in a Copy's source, or in an origin of a Redrive."""
+        return KeyPlacement(len(topic.partitions), self.of_sources.get(topic.name))
 
 
 def explain_missing_consent(spec: ReplayJobSpec, at_most_once: Collection[str]) -> str | None:
@@ -56,16 +74,49 @@ def list_delivery_warnings(
         f"topic {name} has delivery: AtMostOnce, and its consumers may get records twice (spec.allowRepeatsIn)"
         for name in declared.at_most_once
     ]
-    wanted = declared.partitioners.get(target.name)
-    if spec.mode is Mode.COPY and not _is_by_key(spec) and wanted is not None and len(target.partitions) > 1:
-        is_alike = len(source.partitions) == len(target.partitions) and declared.of_source in (None, wanted)
-        if not is_alike or spec.target.partitioning is TargetPartitioning.EXPLICIT:
-            remedy = "" if wanted is Partitioner.CUSTOM else ": set spec.target.partitioning to ByKey"
-            warnings.append(
-                f"topic {target.name} has partitioner: {wanted}, but records go to partitions by the numbers that they"
-                f" have in {source.name}, so a key can end up in two partitions{remedy}"
-            )
+    placement = declared.place_in_target(target)
+    if spec.mode is not Mode.COPY or _is_by_key(spec) or placement.partitions == 1:
+        return warnings
+    if spec.target.partitioning is TargetPartitioning.EXPLICIT:
+        splits_keys = placement.known is not None
+    else:
+        splits_keys = not declared.place_in_source(source).matches(placement)
+    if splits_keys:
+        has = f"partitioner: {placement.known}" if placement.known else format_count(placement.partitions, "partition")
+        remedy = ": set spec.target.partitioning to ByKey" if placement.can_place_keys else ""
+        warnings.append(
+            f"topic {target.name} has {has}, but records go to partitions by the numbers that they have in"
+            f" {source.name}, so a key can end up in two partitions{remedy}"
+        )
     return warnings
+
+
+def warn_of_redriven_keys(spec: ReplayJobSpec, declared: DeclaredDelivery, route: Destination) -> str | None:
+    """A warning if a Redrive may put keys elsewhere than the target's writers do, or can't place them; else None."""
+    placement = KeyPlacement(route.partitions, declared.partitioners.get(route.target))
+    if placement.partitions == 1 or placement.known not in (None, Partitioner.CUSTOM):
+        return None
+    letters, target = f"the dead letters of {route.origin}", f"topic {route.target}"
+    if route.by_key and not placement.can_place_keys:
+        return (
+            f"{target} has partitioner: Custom, and isn't known to be partitioned like {route.origin}, so {letters}"
+            " that have a key are unroutable. Choose a target with the same partitioner and number of partitions"
+        )
+    remedy = "" if placement.known else ": set spec.partitioner in its Topic, and create another ReplayJob"
+    if route.by_key:
+        return (
+            f"{target} declares no partitioner, so {letters} are distributed by key over its {placement.partitions}"
+            f" partitions with {placement.partitioner}, Java's default. If its writers use another partitioner, a key"
+            f" can end up in two partitions{remedy}"
+        )
+    # Sluice's own dead letters come from a copy's source, which may be a topic of the same name in another cluster.
+    if route.target != route.origin or spec.redrive.format is DeadLetterFormat.SLUICE:
+        doubt = f"If the writers of {target} place keys differently"
+    elif route.target in declared.grown:
+        doubt = f"Partitions were added to {target}. If that was after a record failed"
+    else:
+        return None
+    return f"{letters} keep their partition numbers. {doubt}, a key can end up in two partitions{remedy}"
 
 
 def _is_by_key(spec: ReplayJobSpec) -> bool:

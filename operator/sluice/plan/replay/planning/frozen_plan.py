@@ -161,9 +161,10 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     topics = [source.build_topic_plan() for source in frozen]
     partitions, common = _assign_partitions(frozen, spec.parallelism)
     first, *others = observed
-    known = {view.target.name: view.target for view in first.split_by_target()} | dict(first.origins)
+    routes = redrive.destinations(spec, first)
     messages = selection.selection_warnings(spec) + key_memory.key_memory_warnings(_count_keys(frozen, partitions))
     messages += [text for source in frozen for text in source.list_warnings(now)]
+    messages += filter(None, (delivery.warn_of_redriven_keys(spec, first.declared, route) for route in routes or ()))
     hashes = [delivery.choose_partitioners(part, found.declared) for part, found in parts]
     plan = ReplayPlan(
         hash="",
@@ -172,7 +173,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         target_topic_id="" if others else topics[0].target_id,
         archive=first.archived.archive if first.archived else None,
         topics=topics if others else None,
-        destinations=redrive.destinations(spec, known),
+        destinations=routes,
         from_time=common.from_time,
         to_time=common.to_time,
         schema_hash=None if others else topics[0].schema_hash,
@@ -287,6 +288,9 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
     for topic in content.get("topics", ()):
         if topic["schema_map"] is None:
             del topic["schema_map"]
+    for route in content.get("destinations", ()):
+        if route["by_key"] is None:
+            del route["by_key"]
     content["partitions"] = [_hashed_partition(partition) for partition in plan.partitions]
     return content
 

@@ -150,13 +150,13 @@ class PlanInput:
     """By partition, the number of target offsets that workers scan for keys or ids."""
     others: tuple[TargetTopic, ...] = ()
     origins: Mapping[str, TopicDescription] = field(default_factory=dict)
-    """The topics from which a Redrive reads the original records that dead letters point to."""
+    """The topics that a Redrive's dead letters come from, as far as they exist."""
     open_transactions: tuple[OpenTransaction, ...] = ()
     snapshots: Snapshots = field(default_factory=dict)
     notes: tuple[str, ...] = field(default=())
     """Further warnings for the plan, such as those about credentials."""
     range_notes: tuple[str, ...] = ()
-    """Warnings about dead letters before a waiting start."""
+    """Warnings about dead letters before a waiting start, and about the Redrives that have taken them."""
     dead_letters: TopicDescription | None = None
     """The dead-letter topic, if the replay has one."""
     target_keep_ms: int | None = None

@@ -10,11 +10,14 @@ from sluice.api.objects import ConsumerGroup, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_needs import NO_DEAD_LETTERS_THERE, ONTO_ITSELF
+from sluice.api.replay_range import From, Range, Start
 from sluice.api.replay_redrive import Destination, OnUnroutable
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.key_placement import must_redrive_by_key
 from sluice.plan.problem import Problem
 from sluice.plan.replay.planning import target as replay_target
+from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import has_waiting_start
 from sluice.plan.text import join_some
 
@@ -73,20 +76,42 @@ def describe_targets(spec: ReplayJobSpec) -> str:
     return join_some(spec.targets) + replay_target.describe_target_cluster(spec)
 
 
-def destinations(spec: ReplayJobSpec, topics: Mapping[str, TopicDescription]) -> list[Destination] | None:
+def destinations(spec: ReplayJobSpec, observed: PlanInput) -> list[Destination] | None:
     """The target topic for the dead letters of each origin topic; None unless the replay is a Redrive."""
     if spec.mode is not Mode.REDRIVE:
         return None
-    pointed = set(origin_topics(spec))
+    targets, declared = {view.target.name: view.target for view in observed.split_by_target()}, observed.declared
+    origins = {name: declared.place_in_source(topic) for name, topic in observed.origins.items()}
     return [
         Destination(
             origin=route.origin,
-            origin_id=topics[route.origin].id if route.origin in pointed else None,
+            origin_id=observed.origins[route.origin].id if follows_pointers(spec) else None,
             target=route.goes_to,
-            target_id=topics[route.goes_to].id,
-            partitions=len(topics[route.goes_to].partitions),
+            target_id=target.id,
+            partitions=len(target.partitions),
+            by_key=must_redrive_by_key(origins.get(route.origin), declared.place_in_target(target)) or None,
         )
         for route in sorted(spec.redrive.topics, key=lambda topic: topic.origin)
+        for target in [targets[route.goes_to]]
+    ]
+
+
+def warn_of_other_targets(spec: ReplayJobSpec) -> list[str]:
+    """A warning that dead letters stop waiting although their origins don't get them; empty if all go back."""
+    routes = spec.redrive.topics if spec.mode is Mode.REDRIVE else []
+    if not (
+        elsewhere := [f"of {route.origin} to {route.goes_to}" for route in routes if route.goes_to != route.origin]
+    ):
+        return []
+    is_whole_range = spec.source.range in (Range(), Range(from_=Start(at=From.WAITING)))
+    may_leave_some = spec.select or spec.exclude_replayed or not is_whole_range
+    unless = ", unless this Redrive leaves some of them out" if may_leave_some else ""
+    return [
+        (
+            f"this Redrive sends the dead letters {join_some(elsewhere)}, and not back. Afterwards they no longer count"
+            f" as waiting{unless}. To send them to their origin too, a later Redrive has to start at their offsets"
+            " instead of Waiting"
+        )
     ]
 
 
@@ -130,7 +155,8 @@ def routing_warnings(
         (
             "every consumer group of the target topic receives the redriven records, not only the group that "
             "failed to process them (spec.redrive)"
-        )
+        ),
+        *warn_of_other_targets(spec),
     ]
     if spec.redrive.on_unroutable is OnUnroutable.FAIL:
         messages.append(

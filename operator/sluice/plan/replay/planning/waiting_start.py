@@ -7,11 +7,17 @@ by time may have passed over still waits, and so do all behind it, since a range
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import Final
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.group.dead_letters import LEFT_UNROUTABLE
 from sluice.plan.replay.planning.earlier_replays import CopiedRange, EarlierReplay
+from sluice.plan.text import format_count, join_some
+
+_TAKEN: Final = "the dead letters were taken by "
+"""Identifies the warning of a plan that has found none waiting."""
+_MOST_NAMED: Final = 3
 
 
 class WaitingStart:
@@ -28,6 +34,9 @@ class WaitingStart:
         self._unfinished: dict[str, list[CopiedRange]] = {}
         self._left_unroutable: tuple[str, str] | None = None
         """Time and name of the last Redrive that left dead letters as unroutable."""
+        self._takers: list[tuple[str, str]] = []
+        """Time and description of the latest Redrives that have read dead letters which the topic still has."""
+        self._taker_count = 0
 
     def concerns(self, plan: ReplayPlan) -> bool:
         """Whether a plan is that of a Redrive of this topic."""
@@ -40,8 +49,11 @@ class WaitingStart:
         if not self._has_read_all(other):
             return
         done = [span for span in self._keep_own_partitions(other.done) if span.since is None and span.until is None]
-        if other.counts.unroutable and any(span.end > self._firsts[span.place[1]] for span in done):
-            self._left_unroutable = max(self._left_unroutable or ("", ""), (other.at, other.name))
+        if any(span.end > self._firsts[span.place[1]] for span in done):
+            self._takers = sorted([*self._takers, (other.at, _describe_taker(other))], reverse=True)[:_MOST_NAMED]
+            self._taker_count += 1
+            if other.counts.unroutable:
+                self._left_unroutable = max(self._left_unroutable or ("", ""), (other.at, other.name))
         spans, self._behind_gaps = self._behind_gaps | {(span.place[1], span.start, span.end) for span in done}, set()
         for number, start, end in sorted(spans):
             if start <= max(self.reached[number], self._firsts[number]):
@@ -58,16 +70,20 @@ class WaitingStart:
                     return name
         return None
 
-    def warnings(self) -> list[str]:
-        """A warning if dead letters before the start need another Redrive."""
-        if self._left_unroutable is None:
-            return []
-        return [
-            (
+    def warnings(self, ends: Mapping[int, int]) -> list[str]:
+        """Warnings that dead letters before the start need another Redrive, and that none waits before ``ends``."""
+        messages = []
+        if self._left_unroutable is not None:
+            messages.append(
                 f"some {LEFT_UNROUTABLE}: ReplayJob {self._left_unroutable[1]} left them as unroutable. To send them,"
                 " create a Redrive with only their origins in spec.redrive.topics"
             )
-        ]
+        if self._takers and all(max(self.reached[n], self._firsts[n]) >= end for n, end in ends.items()):
+            takers = [text for _, text in self._takers]
+            if earlier := self._taker_count - len(takers):
+                takers.append(format_count(earlier, "earlier Redrive"))
+            messages.append(f"{_TAKEN}{', and by '.join(takers)}")
+        return messages
 
     def _keep_own_partitions(self, spans: Iterable[CopiedRange]) -> list[CopiedRange]:
         return [span for span in spans if span.place[1] in self._firsts]
@@ -80,3 +96,15 @@ class WaitingStart:
         counts, origins = other.counts, {route.origin for route in other.plan.destinations or ()}
         routes_no_more = not counts.unroutable or (counts.records > 0 and self._origins <= origins)
         return other.known and not counts.filtered and routes_no_more
+
+
+def _describe_taker(other: EarlierReplay) -> str:
+    targets = join_some(sorted({route.target for route in other.plan.destinations or ()}))
+    return (
+        f"ReplayJob {other.name}, which sent {format_count(other.counts.records, 'record')} to {targets} {other.when}"
+    )
+
+
+def name_takers(plan: ReplayPlan) -> str | None:
+    """A clause that names the Redrives which took the dead letters, if the plan has found none waiting; else None."""
+    return next((warning for warning in plan.warnings if warning.startswith(_TAKEN)), None)

@@ -83,6 +83,14 @@ async def test_each_week_sends_only_the_new_dead_letters(team):
     assert await team.start("week-3") == (15, 15)
     assert team.world.job.phase == "Completed"
     assert "earlier Redrives have read all dead letters" in message(team.world)
+    assert all(f"ReplayJob ns/week-{n}, which sent 1 record to target" in message(team.world) for n in (1, 2))
+
+
+async def test_a_trial_to_another_topic_says_that_it_uses_the_dead_letters_up(team):
+    await team.start("back", origins=("target",), dryRun=True)
+    assert "count as waiting" not in team.warnings
+    await team.start("trial", dryRun=True)
+    assert "of orders to target, and not back. Afterwards they no longer count as waiting. " in team.warnings
 
 
 async def test_earliest_sends_all_again_and_says_how_not_to(team):

@@ -45,6 +45,12 @@ def test_what_is_sent_where_is_the_replay_and_what_ends_it_is_not() -> None:
     assert plans[0].hash != plans[1].hash, "who approves has to know"
 
 
+def test_a_plan_that_keeps_partition_numbers_has_the_hash_that_it_had_in_earlier_releases() -> None:
+    plan = plan_replay(redrive(TOPICS[:1]), [seen()], NOW).plan
+    assert plan is not None
+    assert plan.hash == "b565f1ccd0"
+
+
 def test_the_plan_freezes_each_target_and_reads_origins_only_for_pointers() -> None:
     plan = plan_replay(redrive(), [seen()], NOW).plan
     assert plan is not None
