@@ -16,6 +16,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.runtime.finalizers import add_finalizer
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.topic_policies import find_policies
 from sluice.engine.workers.credentials import WorkerCredentials, revoke_workers
 from sluice.engine.workers.jobs import WorkerJobs, delete_worker_job, explain_refusals, find_worker_job
 from sluice.engine.workers.pods import list_worker_pods
@@ -79,7 +80,8 @@ async def select_archived_topics(scan: ArchiveScan) -> None:
             in_kafka[ledger.TOPIC] = await ledger.Ledger(scan.admin, scan.context.fence).create_topic()
     bodies = [*index.of_cluster(key, "Topic"), *index.of_cluster(key, "DeletedTopic")]
     so_far = await _recall_selection(scan, in_kafka)
-    scan.selection = select_topics(scan.archive.spec, scan.cluster, in_kafka, bodies, OWN_TOPICS, so_far)
+    policies = find_policies(scan.context, scan.cluster, in_kafka, lambda policy: policy.residency)
+    scan.selection = select_topics(scan.archive.spec, scan.cluster, in_kafka, bodies, policies, OWN_TOPICS, so_far)
 
 
 async def _recall_selection(scan: ArchiveScan, in_kafka: Mapping[str, TopicDescription]) -> FormerSelection:

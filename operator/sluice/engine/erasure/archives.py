@@ -20,7 +20,7 @@ from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.archives import NoArchiveError
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.topic_policies import find_sibling_clusters
+from sluice.engine.runtime.topic_policies import find_policies, find_sibling_clusters
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.plan.archive.amendments import Amendments
@@ -228,7 +228,9 @@ class ErasureArchives:
         if target.topic is None:
             return False
         bodies = self.context.index.claiming(self.cluster.key, "Topic", [target.topic.name])
-        return bool(select_topics(archive.spec, self.cluster, {target.topic.name: target.topic}, bodies, ()).names)
+        topics = {target.topic.name: target.topic}
+        policies = find_policies(self.context, self.cluster, topics, lambda policy: policy.residency)
+        return bool(select_topics(archive.spec, self.cluster, topics, bodies, policies, ()).names)
 
     def _find(self, one: ErasureInArchive) -> Archive | None:
         return next((archive for archive in self.list_all() if archive.status.archive_id == one.archive_id), None)

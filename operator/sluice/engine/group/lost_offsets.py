@@ -9,8 +9,9 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.group import Notice
-from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.engine.group.at_most_once import find_unrepeatable_partitions
 from sluice.engine.group.notices import publish_notice, record_notice
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.snapshot_listings import ListingCache
@@ -18,11 +19,13 @@ from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.runtime.bulk import collect_errors, confirm_unchanged
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.topic_policies import find_at_most_once_topics
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindLedger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, name_cluster_in_errors
 from sluice.plan.group import lost_offsets
+from sluice.plan.group.at_most_once import describe_exception, describe_start_at_end
 from sluice.plan.group.lost_offsets import (
     OffsetFinding,
     OffsetLoss,
@@ -50,6 +53,7 @@ class UnstartedGroups:
     """The groups of one cluster that lack a committed offset in a partition, and what a scan knows of them."""
 
     admin: KafkaAdmin
+    cluster: Cluster
     cluster_id: str
     read_only: bool
     known: ScanCache
@@ -211,30 +215,44 @@ class OffsetProtection:
         if snapshot is None or not loss.positions:
             if unsaved:
                 finding = replace(finding, message=lost_offsets.describe_unsaved_offsets(unsaved))
-                await self._notify_loss(group, Reason.OFFSETS_LOST, finding.message)
+                await self._notify_loss(scan, group, Reason.OFFSETS_LOST, finding.message)
             return finding
         active_at = _active_at(group, scan.cluster_id, snapshot)
         if active_at and retention and were_offsets_deleted(scan.committed[name], active_at, retention, now):
             message = lost_offsets.describe_deleted_group(snapshot, active_at, retention)
-            await self._notify_loss(group, Reason.GROUP_DELETED, message)
-            return replace(finding, message=message, outdated=True)
+            await self._notify_loss(scan, group, Reason.GROUP_DELETED, message)
+            return replace(finding, message=message, outdated=True, deleted_in=snapshot.topic_ids)
+        to_end = []
+        if _can_commit(scan, group):
+            to_end = find_unrepeatable_partitions(self._context, scan.cluster, name, loss.positions, snapshot.name)
+        offsets = {**loss.positions, **(await scan.admin.latest_offsets(to_end) if to_end else {})}
         hidden = sorted(scan.known.topic_errors.keys() & protected_topics(snapshot, (), scan.committed[name]))
         schedule = group.spec.snapshots
         overdue = schedule is not None and lost_offsets.is_snapshot_overdue(snapshot, schedule, now)
-        message = lost_offsets.describe_restored_offsets(snapshot, loss.positions, hidden, unsaved, now)
+        saved = {place: loss.positions[place] for place in loss.positions.keys() - to_end}
+        message = lost_offsets.describe_restored_offsets(snapshot, saved, hidden, unsaved, now) if saved else ""
         notice = new_notice(Reason.OFFSETS_RESTORED, message, now, loss=overdue or bool(hidden or unsaved))
-        if (why := await self._restore(scan, group, snapshot, loss.positions, notice)) is not None:
+        if to_end:
+            message = ". Also, ".join(filter(None, [describe_start_at_end(name, to_end, snapshot.name), message]))
+            notice = new_notice(Reason.OFFSETS_LOST, message, now, loss=True)
+        if (why := await self._restore(scan, group, snapshot, loss.positions, offsets, notice)) is not None:
             message = lost_offsets.describe_failed_restore(snapshot, loss.positions, why)
-            await self._notify_loss(group, Reason.OFFSETS_LOST, message)
+            await self._notify_loss(scan, group, Reason.OFFSETS_LOST, message)
             # The message recommends a snapshot, so one is due that has the Rewinds' offsets.
             return replace(finding, message=message, lost=loss.positions, outdated=finding.outdated or snapshot.rewound)
         publish_notice(self._context, group, notice)
-        return replace(finding, message=message, restored=loss.positions)
+        return replace(finding, message=message, restored=offsets)
 
     async def _restore(
-        self, scan: UnstartedGroups, group: ConsumerGroup, snapshot: Snapshot, lost: Positions, notice: Notice
+        self,
+        scan: UnstartedGroups,
+        group: ConsumerGroup,
+        snapshot: Snapshot,
+        lost: Positions,
+        offsets: Positions,
+        notice: Notice,
     ) -> str | None:
-        """Commit the lost offsets; returns why that isn't possible now.
+        """Commit ``offsets`` in place of the ``lost`` ones; returns why that isn't possible now.
 
         Raises:
             KafkaError, ChangedError: the next scan has to try again.
@@ -256,7 +274,7 @@ class OffsetProtection:
         if loss_since(snapshot, group.spec.topics, committed, scan.known.topics).positions != lost:
             raise ChangedError(str(group.key))
         try:
-            await admin.alter_group_offsets(name, lost)
+            await admin.alter_group_offsets(name, offsets)
         except KafkaRefusedError as error:
             if error.code in ACTIVE:
                 return members
@@ -266,9 +284,10 @@ class OffsetProtection:
     async def _notify_unprotected(self, scan: UnstartedGroups, group: ConsumerGroup) -> None:
         scheduled = group.spec.snapshots is not None
         message = lost_offsets.describe_unprotected(_find_vanished(scan, group), scheduled=scheduled)
-        await self._notify_loss(group, Reason.OFFSETS_LOST, message)
+        await self._notify_loss(scan, group, Reason.OFFSETS_LOST, message)
 
-    async def _notify_loss(self, group: ConsumerGroup, reason: Reason, message: str) -> None:
+    async def _notify_loss(self, scan: UnstartedGroups, group: ConsumerGroup, reason: Reason, message: str) -> None:
+        message += describe_exception(find_at_most_once_topics(self._context, scan.cluster, group.spec.topics))
         if self._notified.get(group.key) != message:
             notice = new_notice(reason, message, self._context.clock(), loss=True)
             await record_notice(self._context, group, notice)

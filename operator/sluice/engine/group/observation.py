@@ -92,7 +92,9 @@ class GroupScanner:
         unstarted = _find_unstarted([group for group in groups if group.key not in errors], known, committed.found)
         history = {group.key: read_started_topics(group, cluster, cluster_id, known.topics) for group in unstarted}
         dead = {group.key for group in unstarted if known.memberships.get(group_id(group)) == DEAD}
-        lacking = UnstartedGroups(admin, cluster_id, is_read_only(cluster), known, unstarted, committed.found, history)
+        lacking = UnstartedGroups(
+            admin, cluster, cluster_id, is_read_only(cluster), known, unstarted, committed.found, history
+        )
         protected = await self._protection.protect(lacking, groups)
         errors |= protected.errors
         committed.found |= protected.committed(lacking)

@@ -8,6 +8,7 @@ from typing import Final
 
 from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.engine.group.at_most_once import find_unrepeatable_partitions
 from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.notices import notify_once
 from sluice.engine.group.scan_cache import ScanCache
@@ -18,6 +19,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.at_most_once import describe_start_at_end, find_second_starts
 from sluice.plan.group.notices import (
     describe_recreated_topics,
     new_notice,
@@ -104,11 +106,18 @@ class GroupStarts:
             return committed
         if changed := (await confirm_unchanged(self._context, [group])).get(group.key):
             raise changed
+        second = find_second_starts(group.spec.topics, self._topics, history, committed)
+        if to_end := find_unrepeatable_partitions(self._context, self._cluster, group_id(group), second):
+            plan, message = plan.move_to_end(to_end), describe_start_at_end(group_id(group), to_end, None)
+            notice = new_notice(Reason.OFFSETS_LOST, message, self._context.clock(), loss=True)
+            await notify_once(self._context, group, notice)
         # Before the commit: after it, nothing reads the snapshot that may be the only one to know the former topic.
         if recreated := describe_recreated_topics(group.spec, self._topics, history):
             notice = new_notice(Reason.TOPIC_RECREATED, recreated, self._context.clock(), loss=False)
             await notify_once(self._context, group, notice)
-        again = warn_of_repeated_start(group.spec, self._topics, history, {**dict.fromkeys(kept, 0), **committed})
+        again = warn_of_repeated_start(
+            group.spec, self._topics, history, {**dict.fromkeys([*kept, *to_end], 0), **committed}
+        )
         if message := ". Also, ".join(filter(None, [warn_of_earliest_start(kept) if kept else None, again])):
             notice = new_notice(Reason.NO_OFFSET, message, self._context.clock(), loss=False)
             await notify_once(self._context, group, notice)

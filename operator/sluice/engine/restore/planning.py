@@ -16,12 +16,13 @@ from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.copying import require_room
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import find_lifted_settings, require_empty_targets
-from sluice.engine.runtime.topic_policies import approvals_for
+from sluice.engine.runtime.topic_policies import approvals_for, find_at_most_once_topics
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, decide_approval
 from sluice.plan.archive.commits import ArchiveCommit, GapCause, TopicAtPoint
 from sluice.plan.archive.following import is_restorable
+from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
@@ -96,7 +97,10 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
         archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, later_ids
     )
     plan = replace(plan, warnings=[*plan.warnings, *_warn_of_archive(current, archive, catalog.head, coverage)])
-    needed = _apply_policies(current, archive, [topic.name for topic in plan.topics])
+    names = [topic.name for topic in plan.topics]
+    needed = _apply_policies(current, archive, names)
+    if repeats := warn_of_restored_groups(find_at_most_once_topics(context, cluster, names) if plan.groups else ()):
+        plan = replace(plan, warnings=[*plan.warnings, *repeats])
     require_room(plan)
     await require_empty_targets(current, plan)
     await find_lifted_settings(current)

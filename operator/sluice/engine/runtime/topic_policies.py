@@ -1,15 +1,77 @@
-"""Policies that Topics set, such as approvals, in all MessagingClusters for one Kafka: each team may have its own."""
+"""Topics' policies and declarations, in all MessagingClusters for one Kafka: each team may have its own.
+
+Whoever reads or repeats records asks `find_policies`, or one of the functions that are built on it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any
 
-from sluice.api.objects import Cluster, InvalidSpecError, key_of, parse
+from sluice.api.objects import Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.approval import approvals_needed, policy_approvals
 from sluice.plan.ownership import find_owners
+from sluice.plan.topic_policy import TopicPolicy, list_policies, read_policy
+
+
+def find_topic_bodies(context: Context, cluster: Key, names: Collection[str]) -> list[Mapping[str, Any]]:
+    """Bodies of a cluster's Topics and DeletedTopics for these names in Kafka."""
+    return [body for kind in ("Topic", "DeletedTopic") for body in context.index.claiming(cluster, kind, names)]
+
+
+def find_policies(
+    context: Context,
+    cluster: Cluster,
+    names: Collection[str],
+    is_relevant: Callable[[TopicPolicy], object],
+    *,
+    everywhere: bool = True,
+) -> list[TopicPolicy]:
+    """The relevant policies of these topics; those in ``cluster`` come first.
+
+    With ``everywhere``, other MessagingClusters for the same Kafka count, too.
+
+    Raises:
+        ClusterNotReadyError: another cluster has such a policy, and its spec can't be read, or it isn't known yet
+            whether it is the same Kafka.
+    """
+    policies = list(filter(is_relevant, list_policies(cluster, find_topic_bodies(context, cluster.key, names))))
+    for other in find_sibling_clusters(context, cluster) if everywhere else ():
+        bodies = find_topic_bodies(context, key_of(other), names)
+        if not any(is_relevant(read_policy(body)) for body in bodies):
+            continue
+        if theirs := list(filter(is_relevant, list_policies(read_cluster(other), bodies))):
+            _require_kafka_id(cluster)
+            policies += theirs
+    return policies
+
+
+def approvals_for(context: Context, cluster: Cluster, names: Collection[str]) -> int:
+    """The number of approvals that a replay, an erasure or a restore of these topics needs: the most that anybody asks.
+
+    Raises:
+        ClusterNotReadyError: another cluster may be for the same Kafka, and its id or policy isn't known yet.
+    """
+    siblings = list(find_sibling_clusters(context, cluster))
+    for body in siblings:
+        read_cluster(body)  # a later release may have written a policy that this one doesn't see
+        if policy_approvals(body):
+            _require_kafka_id(cluster)
+    of_topics = find_policies(context, cluster, names, lambda policy: policy.approvals)
+    return max([approvals_needed(cluster, siblings), *(policy.approvals for policy in of_topics)])
+
+
+def find_at_most_once_topics(context: Context, cluster: Cluster, names: Collection[str]) -> list[str]:
+    """The topics among these in which no record may be delivered twice. Raises as `find_policies`."""
+    return sorted({policy.topic for policy in find_policies(context, cluster, names, lambda one: one.at_most_once)})
+
+
+def _require_kafka_id(cluster: Cluster) -> None:
+    if cluster.status.cluster_id is None:
+        why = "Sluice doesn't know Kafka's cluster id yet, and needs it to find the policies of topics"
+        raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
 
 
 def find_topic_objects(
@@ -73,24 +135,3 @@ def read_cluster(body: Mapping[str, Any]) -> Cluster:
         key, why = key_of(body), f"its spec, which may have a replay policy, can't be read: {error}"
         raise ClusterNotReadyError(key.namespace, key.name, why) from error
     return cluster
-
-
-def approvals_for(context: Context, cluster: Cluster, names: Sequence[str]) -> int:
-    """The number of approvals that a replay of the named topics needs, by the policies of clusters and Topics.
-
-    Raises:
-        ClusterNotReadyError: another cluster may be for the same Kafka, and its id or policy isn't known yet.
-    """
-    return approvals_needed(cluster, _with_policies(context, cluster, names))
-
-
-def _with_policies(context: Context, cluster: Cluster, names: Sequence[str]) -> Iterator[Mapping[str, Any]]:
-    """Bodies of the Topics that names in Kafka belong to, and of other MessagingClusters for the same Kafka."""
-    yield from (body for _, body in find_topic_objects(context, cluster, names))
-    own = cluster.status.cluster_id
-    for body in find_sibling_clusters(context, cluster):
-        others = [body, *(topic for _, topic in find_topic_objects(context, read_cluster(body), names))]
-        if own is None and any(map(policy_approvals, others)):
-            why = "Sluice doesn't know Kafka's cluster id yet, and needs it to find replay policies"
-            raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
-        yield from others if own is not None else ()

@@ -7,6 +7,9 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from sluice.api.objects import Cluster, DeletedTopic
+from sluice.api.reasons import Reason
+from sluice.engine.group.at_most_once import find_unrepeatable_partitions
+from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.internal_topic import protect_internal_topics
@@ -16,6 +19,7 @@ from sluice.journal.rewind_ledger import snapshot_name, snapshot_record, snapsho
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.feature_support import find_support_error
+from sluice.plan.group.at_most_once import describe_start_at_end
 from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.required_kafka_requests import OWN_TOPICS
@@ -79,7 +83,7 @@ class WindowJournal:
         """Save the offsets of the topic's groups, and commit again those that have expired.
 
         Returns:
-            The number of groups, and a sentence about each one whose expired offsets Kafka refuses.
+            The number of groups, and a sentence about each one that doesn't get its expired offsets back.
 
         Raises:
             KafkaError: the offsets can't be read or saved now.
@@ -99,11 +103,26 @@ class WindowJournal:
                     # By name: the group may have committed since, or Kafka may have left it out for lack of a right.
                     present = (await self._admin.each_group_offsets({group: None})).all()[group]
                     if lost := expired_offsets(snapshot, present):
-                        await self._admin.alter_group_offsets(group, lost)
+                        missed += await self._commit_again(window, snapshot, lost)
+                except UserError as error:
+                    missed.append(error.message)
                 except KafkaRefusedError as error:
                     why = "the group has members" if error.code == "UNKNOWN_MEMBER_ID" else error.message
                     missed.append(describe_refused_offsets(snapshot, why))
         return len(snapshots), missed
+
+    async def _commit_again(self, window: DeletedTopic, snapshot: Snapshot, lost: Positions) -> list[str]:
+        """Commit the saved offsets, or the ends if the topic forbids repeats. Returns the warning about that."""
+        context, group = self._context, snapshot.group
+        if not (to_end := find_unrepeatable_partitions(context, self._cluster, group, lost, snapshot.name)):
+            await self._admin.alter_group_offsets(group, lost)
+            return []
+        ends = await self._admin.latest_offsets(to_end)
+        warnings = [] if ends == lost else [describe_start_at_end(group, to_end, None)]
+        for warning in warnings:
+            context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
+        await self._admin.alter_group_offsets(group, ends)
+        return warnings
 
     async def forget_offsets(self, window: DeletedTopic) -> None:
         """Remove the saved group offsets of a topic that is gone. Raises as `keep_offsets`."""

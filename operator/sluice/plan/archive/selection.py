@@ -13,6 +13,7 @@ from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace, find_owners, name_in_kafka
 from sluice.plan.text import join_some
+from sluice.plan.topic_policy import TopicPolicy
 
 SELECTOR_OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
 _WAS_LEFT_OUT: Final = "it was left out when its Topic was deleted. To archive it, apply a Topic that allows that"
@@ -64,12 +65,13 @@ def select_topics(
     cluster: Cluster,
     in_kafka: Mapping[str, TopicDescription],
     topics: Iterable[Body],
+    policies: Iterable[TopicPolicy],
     own: Collection[str],
     so_far: FormerSelection = _NO_FORMER,
 ) -> ArchiveSelection:
     """Select among Kafka's topics. ``own`` are the names of Sluice's journal.
 
-    ``topics`` are the cluster's Topics and DeletedTopics: a deleted Topic's labels and residency count on. A
+    ``topics`` are the cluster's Topics and DeletedTopics: a deleted Topic's labels still count. A
     topic that has neither stays as it was ``so_far``, since objects may go, or come back late, while Kafka runs.
     """
     wanted = spec.topics
@@ -79,9 +81,10 @@ def select_topics(
         if body["kind"] == "DeletedTopic" and body["metadata"]["namespace"] == cluster.namespace:
             name, former = body["spec"]["topicName"], body["spec"].get("former") or {}
             if name in in_kafka and in_kafka[name].id == body["spec"]["topicId"]:
-                declared[name] = {"metadata": former, "spec": former.get("spec")}
+                declared[name] = {"metadata": former}
     owners = set(find_owners((body for body in bodies if body["kind"] == "Topic"), cluster).values())
     declared |= {name_in_kafka(body): body for body in bodies if key_of(body) in owners}
+    forbidden = {policy.topic: why for policy in policies if (why := _explain_residency(spec, policy))}
     named, prefixes = {*wanted.names, *own}, tuple(wanted.prefixes)
     names, inherited = {}, []
     left_out = dict.fromkeys(
@@ -95,7 +98,7 @@ def select_topics(
             if name in named:
                 left_out[name] = "it is an internal topic. Remove it from spec.topics.names"
         elif wanted.all or is_labelled or name in named or name.startswith(prefixes):
-            if why := _explain_residency(spec, its) or ("" if topic.id else "topics have ids only since Kafka 2.8"):
+            if why := forbidden.get(name) or ("" if topic.id else "topics have ids only since Kafka 2.8"):
                 left_out[name] = why
             elif its is None and topic.id in so_far.others and name not in own:
                 left_out[name] = _WAS_LEFT_OUT
@@ -118,12 +121,11 @@ def matches_labels(selector: LabelSelector | None, labels: Mapping[str, str]) ->
     )
 
 
-def _explain_residency(spec: ArchiveSpec, topic: Body | None) -> str:
-    residency = ((topic or {}).get("spec") or {}).get("residency")
-    if not residency:
+def _explain_residency(spec: ArchiveSpec, policy: TopicPolicy) -> str:
+    if not policy.residency:
         return ""
     if not spec.regions:
         return "its Topic has spec.residency. Set the bucket's regions in spec.regions"
-    if outside := sorted(set(spec.regions) - set(residency)):
+    if outside := sorted(set(spec.regions) - set(policy.residency)):
         return f"its Topic's spec.residency doesn't allow {', '.join(outside)}. Archive it in a bucket elsewhere"
     return ""

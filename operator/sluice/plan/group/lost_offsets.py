@@ -44,6 +44,7 @@ class OffsetFinding:
         lost: offsets that can't be committed now. Later snapshots have them, too.
         recreated: as in `OffsetLoss`.
         outdated: the snapshot has offsets that must never be restored, so a newer one is due.
+        deleted_in: the ids of the snapshot's topics by name, if somebody has deleted the group's offsets.
     """
 
     positions: int = 0
@@ -53,6 +54,7 @@ class OffsetFinding:
     lost: Positions = field(default_factory=dict)
     recreated: Mapping[str, str] = field(default_factory=dict)
     outdated: bool = False
+    deleted_in: Mapping[str, str] = field(default_factory=dict)
 
 
 NO_FINDING: Final = OffsetFinding()
@@ -71,8 +73,10 @@ def with_finding(status: SnapshotsStatus, finding: OffsetFinding, now: datetime,
 
 
 def add_former_topic_ids(history: KnownTopics, finding: OffsetFinding | None) -> KnownTopics:
-    """Add to a group's known topics the former ids of recreated topics from its snapshot: its status may be lost."""
-    return history if finding is None else replace(history, topic_ids={**finding.recreated, **history.topic_ids})
+    """Add to a group's known topics those of its snapshot whose offsets aren't restored: its status may be lost."""
+    if finding is None:
+        return history
+    return replace(history, topic_ids={**finding.deleted_in, **finding.recreated, **history.topic_ids})
 
 
 def with_rewinds(snapshot: Snapshot, rewinds: Iterable[RewoundOffsets]) -> Snapshot:

@@ -64,6 +64,10 @@ class StartPlan:
         """All partitions that get a start position, sorted."""
         return sorted(self.earliest | self.latest | self.at_time)
 
+    def move_to_end(self, places: Collection[TopicPartition]) -> StartPlan:
+        """The plan in which these of its partitions start at their end."""
+        return StartPlan(self.earliest.difference(places), self.latest.union(places), self.at_time.difference(places))
+
 
 def plan_start(
     spec: ConsumerGroupSpec,

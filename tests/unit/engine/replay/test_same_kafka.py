@@ -64,7 +64,7 @@ async def test_until_it_is_known_which_kafka_it_is_nothing_is_planned_past_a_res
     put_cluster(world, {}, OWN.namespace)
     put_topic(world, topicName="source", residency=["eu"])
     world.job.apply(**NAMED)
-    assert "Sluice doesn't know Kafka's cluster id yet, and needs it to find each spec.residency" in str(
+    assert "Sluice doesn't know Kafka's cluster id yet, and needs it to find the policies of topics" in str(
         await world.job.expect_error()
     )
     assert world.traces.did == []

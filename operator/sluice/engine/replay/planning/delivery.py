@@ -6,20 +6,20 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from sluice.api.base import ClusterReference
-from sluice.api.choices import Delivery, Partitioner
+from sluice.api.choices import Partitioner
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.topic_policies import find_topic_objects, find_topics_with_field
+from sluice.engine.runtime.topic_policies import find_at_most_once_topics, find_topic_objects, find_topics_with_field
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import written_topics
 
 
 def find_at_most_once(context: Context, job: ReplayJob, names: Iterable[str]) -> tuple[str, ...]:
-    """The topics of these names, where the job writes or moves a group, for which any Topic says ``AtMostOnce``."""
-    declared = _read_field(context, destination_cluster(job.spec), job, names, "delivery")
-    return tuple(name for name, values in declared.items() if Delivery.AT_MOST_ONCE in values)
+    """The topics of these names, where the job writes or moves a group, whose policy says ``AtMostOnce``."""
+    cluster = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
+    return tuple(find_at_most_once_topics(context, cluster, list(names)))
 
 
 def find_declared_delivery(context: Context, job: ReplayJob) -> DeclaredDelivery:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection
 
-from sluice.api.objects import Cluster, ReplayJob, key_of
+from sluice.api.objects import Cluster, ReplayJob
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.topic_policies import find_topics_with_field
+from sluice.engine.runtime.topic_policies import find_policies
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.residency import (
     ClusterRegions,
@@ -25,14 +25,14 @@ def boundary_of(
     """The regions within which the records of a job with one source must stay, and the refusal if they wouldn't.
 
     ``everywhere``: Topics of other MessagingClusters for the same Kafka count, too. ``unknown`` is the rule for a
-    source that no Topic restricts. Raises what `KafkaClients.resolve` and `find_topics_with_field` raise.
+    source that no Topic restricts. Raises what `KafkaClients.resolve` and `find_policies` raise.
     """
     source = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
     target = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
     regions = tuple(target.spec.regions or ())
     to = ClusterRegions(str(target.key), regions, is_cross_cluster(job.spec))
     read = read_topic_regions(context, source, [job.spec.source.topic, *origin_topics(job.spec)], everywhere=everywhere)
-    written = read_topic_regions(context, target, written_topics(job.spec), everywhere=everywhere)
+    written = read_topic_regions(context, target, written_topics(job.spec), everywhere=everywhere, of_target=True)
     return residency_boundary(
         [rule for name, rules in read.items() for rule in rules or [unknown or TopicRegions(name)]],
         [common_regions(name, rules) for name, rules in written.items()],
@@ -47,11 +47,16 @@ def explain_residency_breach(context: Context, job: ReplayJob, *, everywhere: bo
 
 
 def read_topic_regions(
-    context: Context, cluster: Cluster, names: Iterable[str], *, everywhere: bool
+    context: Context, cluster: Cluster, names: Collection[str], *, everywhere: bool, of_target: bool = False
 ) -> dict[str, list[TopicRegions]]:
-    """The residency that each Topic requires of its topic, by the topic's name in Kafka."""
-    bodies_by_topic = find_topics_with_field(context, cluster, names, "residency", everywhere=everywhere)
-    return {
-        name: [TopicRegions(name, tuple(body["spec"]["residency"]), str(key_of(body))) for body in bodies]
-        for name, bodies in bodies_by_topic.items()
-    }
+    """The residency that each object requires of its topic, by the topic's name in Kafka.
+
+    ``of_target``: only Topics that manage their topic count. A residency that is merely remembered would soon end, and
+    then nothing would restrict the records that were copied there.
+    """
+    regions: dict[str, list[TopicRegions]] = {name: [] for name in names}
+    for policy in find_policies(context, cluster, names, lambda one: one.residency, everywhere=everywhere):
+        if policy.is_managing or not of_target:
+            field = "spec.residency" if policy.by.kind == "Topic" else "spec.former.spec.residency"
+            regions[policy.topic].append(TopicRegions(policy.topic, policy.residency, str(policy.by), field))
+    return regions

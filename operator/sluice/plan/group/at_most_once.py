@@ -1,0 +1,87 @@
+"""Offsets that have vanished in a topic with ``delivery: AtMostOnce``, where no record may be delivered twice.
+
+Nobody knows how far the group had come: a start position, a snapshot and the offsets that a deletion window has saved
+may all be behind its last commit. Only the end repeats nothing, so Sluice commits the end. To commit nothing would be
+worse, since consumers with ``auto.offset.reset=earliest`` would then repeat everything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+
+from sluice.api.objects import Body
+from sluice.plan.group.snapshot import describe_partitions
+from sluice.plan.group.start_positions import KnownTopics, added_partitions, partitions_of
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.ownership import name_in_kafka
+from sluice.plan.text import name_items
+
+
+def find_second_starts(
+    names: Iterable[str],
+    topics: Mapping[str, TopicDescription],
+    history: KnownTopics,
+    committed: Collection[TopicPartition],
+) -> list[TopicPartition]:
+    """The partitions without an offset in which the group may have consumed records before.
+
+    If all its offsets in a topic are gone, that includes new partitions: it may have lost offsets there too.
+    """
+    with_offsets = {place.topic for place in committed}.intersection(names)
+    emptied = {name for name in names if name in topics and history.topic_ids.get(name) == topics[name].id}
+    new = added_partitions(with_offsets, topics, history, committed)
+    return sorted({*partitions_of(with_offsets | emptied, topics)}.difference(committed, new))
+
+
+def find_topics_kept_for(group: str, bodies: Iterable[Body]) -> set[str]:
+    """The topics that delete records once this group has passed them, by the bodies of Topics and DeletedTopics."""
+    return {
+        name_in_kafka(body)
+        for body in bodies
+        for part in (body["spec"], body.get("status") or {}, body["spec"].get("former") or {})
+        if group in (part.get("retention") or {}).get("untilConsumedBy", {}).get("groups", ())
+    }
+
+
+def describe_start_at_end(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
+    """The warning that a group goes to the end. ``snapshot`` has the offsets that would have been restored."""
+    return (
+        f"{_describe_loss(group, places)}. So that no record is delivered twice, Sluice commits the end there, and the"
+        f" group skips the records that it hadn't read. If its consumers can take repeats, rewind it"
+        f"{f' to snapshot:{snapshot}' if snapshot else ''} with --allow-repeats-in"
+    )
+
+
+def describe_needed_rewind(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
+    """The message for a group that may neither go back nor go to the end without a person's decision."""
+    return (
+        f"{_describe_loss(group, places)}. An earlier offset would repeat records, and at the end untilConsumedBy would"
+        " delete records that the group hasn't read, so Sluice commits neither. Before its consumers start, rewind the"
+        f" group to Latest, or to {f'snapshot:{snapshot}' if snapshot else 'an earlier place'} with --allow-repeats-in"
+    )
+
+
+def describe_exception(names: Sequence[str]) -> str:
+    """The sentence that follows another message about lost offsets; empty without topics that forbid repeats."""
+    if not names:
+        return ""
+    return f". But {name_items('topic', names, 'have')} delivery: AtMostOnce, so there Sluice commits only the end"
+
+
+def warn_of_restored_groups(names: Sequence[str]) -> list[str]:
+    """The warning of a restore from an archive that brings back groups' offsets in topics that forbid repeats."""
+    if not names:
+        return []
+    return [
+        f"{name_items('topic', names, 'have')} delivery: AtMostOnce, and groups get their offsets of the restore point,"
+        " so they repeat the records that they have consumed since. To avoid that, rewind them to Latest before their"
+        " consumers start"
+    ]
+
+
+def _describe_loss(group: str, places: Sequence[TopicPartition]) -> str:
+    topics = name_items("topic", sorted({place.topic for place in places}), "have")
+    return (
+        f"group {group} has no offset in {describe_partitions(places)}, where it may have read before, and {topics}"
+        " delivery: AtMostOnce"
+    )

@@ -1,0 +1,73 @@
+"""A topic's policy: the approvals, residency and ``delivery`` that hold for whoever reads or repeats its records.
+
+The policy belongs to the records, so it outlasts the Topic for as long as any object still remembers it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from sluice.api.choices import Delivery
+from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.plan.approval import policy_approvals
+from sluice.plan.ownership import find_owners, has_in_kafka, name_in_kafka
+
+
+@dataclass(frozen=True)
+class TopicPolicy:
+    """The demands that one object makes for a topic. If several objects make demands, all of them apply.
+
+    Attributes:
+        topic: the name in Kafka.
+        by: a Topic or a DeletedTopic.
+        residency: the regions in which the records must stay; empty: anywhere.
+        is_managing: whether ``by`` is the Topic that manages the topic now. Other objects only remember a policy.
+    """
+
+    topic: str
+    by: Key
+    approvals: int
+    residency: tuple[str, ...]
+    at_most_once: bool
+    is_managing: bool
+
+
+def list_policies(cluster: Cluster, bodies: Iterable[Body]) -> list[TopicPolicy]:
+    """The policies that are in force, from the bodies of a cluster's Topics and DeletedTopics.
+
+    A deletion window keeps its policy in force, whatever a new Topic of that name says. While no Topic manages a topic,
+    the DeletedTopic of a retained topic counts, and so does a former Topic whose namespace is no longer allowed.
+    """
+    bodies = list(bodies)
+    owners = find_owners((body for body in bodies if body["kind"] == "Topic"), cluster)
+    policies = []
+    for body in bodies:
+        name, key = name_in_kafka(body), key_of(body)
+        is_managing = owners.get(name) == key
+        if key.kind == "Topic":
+            counts = is_managing or (name not in owners and has_in_kafka(body, name))
+        else:  # a DeletedTopic outside of the cluster's namespace is a copy, which its team may change
+            counts = key.namespace == cluster.namespace and (name not in owners or _is_in_window(body))
+        if counts:
+            policies.append(read_policy(body, is_managing=is_managing))
+    return sorted(policies, key=lambda policy: (policy.topic, not policy.is_managing, policy.by))
+
+
+def read_policy(body: Body, *, is_managing: bool = False) -> TopicPolicy:
+    """The policy in a Topic, or in the former Topic of a DeletedTopic. The rest of the spec may be unreadable."""
+    topic = body if body["kind"] == "Topic" else body["spec"].get("former") or {}
+    spec = topic.get("spec") or {}
+    return TopicPolicy(
+        topic=name_in_kafka(body),
+        by=key_of(body),
+        approvals=policy_approvals(topic),
+        residency=tuple(spec.get("residency") or ()),
+        at_most_once=spec.get("delivery") == Delivery.AT_MOST_ONCE,
+        is_managing=is_managing,
+    )
+
+
+def _is_in_window(body: Body) -> bool:
+    restored = (body.get("status") or {}).get("restored") or {}
+    return body["spec"].get("window") is not None and not restored.get("complete")
