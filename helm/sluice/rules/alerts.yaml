@@ -257,6 +257,20 @@ groups:
             lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
             CAs only if spec.keys gives them a lifetime: replace others yourself.
           runbook_url: docs/runbooks/SluiceCertificateExpiring.md
+      # No "for": a client that runs for a few minutes each night is cut off too.
+      - alert: SluiceLoginEnding
+        expr: |
+          min by (namespace, name, login) (sluice_user_former_login_end_timestamp_seconds)
+          and
+          min by (namespace, name, login) (sluice_user_former_login_warning_timestamp_seconds) <= time()
+        labels:
+          severity: warning
+        annotations:
+          summary: "User {{ $labels.namespace }}/{{ $labels.name }}: clients still use the login {{ $labels.login }}, which ends soon"
+          description: >-
+            The login was replaced, and ends at {{ $value | humanizeTimestamp }}. Kafka then refuses its clients. Restart
+            them with the present Secret: the User's condition Ready names them.
+          runbook_url: docs/runbooks/SluiceLoginEnding.md
       - alert: SluiceQuorumNotSpread
         expr: |
           max by (kind, namespace, name) (sluice_object_condition_failing{type="QuorumSpread", status="False"})
@@ -564,20 +578,20 @@ groups:
       # compared with the hour before. It is a sum, since another replica counts from zero.
       - alert: SluiceGlassBroken
         expr: |
-          sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))
+          sum by (kind, namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))
           >
           (
-            sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h] offset 1h))
+            sum by (kind, namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h] offset 1h))
             or
-            0 * sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))
+            0 * sum by (kind, namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))
           )
         labels:
           severity: warning
         annotations:
-          summary: "ReplayJob {{ $labels.namespace }}/{{ $labels.name }} has begun without the approvals that it needs"
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: somebody has skipped the approvals"
           description: >-
-            Within the last hour, somebody started the replay without the approvals that it needs. The replay's conditions
-            and the audit log say who it was, and why. This alert ends after one hour.
+            Within the last hour, somebody started a replay, an erasure or a restore without the approvals that it needs.
+            The Event GlassBroken and the audit log say who it was, and why. This alert ends after one hour.
           runbook_url: docs/runbooks/SluiceGlassBroken.md
       # A counter that comes with its first count, like the one above.
       - alert: SluiceAuditIncomplete

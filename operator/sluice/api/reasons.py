@@ -138,6 +138,7 @@ class Reason(StrEnum):
     PASSWORD_MISSING = "PasswordMissing"  # noqa: S105 - it is no password
     PASSWORD_REVOKED = "PasswordRevoked"  # noqa: S105 - it is no password
     PASSWORD_REFUSED = "PasswordRefused"  # noqa: S105 - it is no password
+    LOGIN_ENDING = "LoginEnding"
     RIGHTS_DIFFER = "RightsDiffer"
     UP_TO_DATE = "UpToDate"
     WAITING_FOR_WINDOW = "WaitingForWindow"

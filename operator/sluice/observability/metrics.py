@@ -10,6 +10,7 @@ from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Proc
 
 from sluice.api.objects import Key
 from sluice.observability.bulk_gauge import BulkGauge, Registry, Values
+from sluice.observability.object_counter import ObjectCounter
 
 _BUCKETS: Final = (0.005, 0.02, 0.1, 0.5, 1.0, 5.0, 20.0, 60.0, 300.0)
 _PROBE_BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
@@ -73,6 +74,16 @@ class Metrics:
             "sluice_certificate_renewal_timestamp_seconds",
             "When Sluice renews the certificates in a Secret of a cluster with `spec.keys`, or of one of its Users.",
             ["kind", "namespace", "name", "secret"],
+        )
+        self.login_end = gauge(
+            "sluice_user_former_login_end_timestamp_seconds",
+            "When `maxOverlap`, or the expiry of its certificate, ends a User's former login that clients still use.",
+            ["namespace", "name", "login"],
+        )
+        self.login_warning = gauge(
+            "sluice_user_former_login_warning_timestamp_seconds",
+            "When Sluice begins to warn of that end: after half of the overlap, and at most seven days before the end.",
+            ["namespace", "name", "login"],
         )
         self.kubernetes_requests = counter(
             "sluice_kubernetes_requests_total",
@@ -213,17 +224,20 @@ class Metrics:
             "Time of an Archive's newest restore point. A disaster would cost what came after it.",
             ["namespace", "name"],
         )
-        self.glass_broken = counter(
+        self.glass_broken = ObjectCounter(
             "sluice_replay_glass_broken_total",
-            "Replays that somebody started without the approvals that they need. The series remains after the"
-            " replay is deleted, until the operator restarts.",
-            ["namespace", "name"],
+            "Replays, erasures and restores that somebody started without the approvals that they need. A series"
+            " remains for ten minutes after its object is deleted.",
+            ["kind", "namespace", "name"],
+            registry,
         )
-        self.audit_failures = counter(
+        self.audit_failures = ObjectCounter(
             "sluice_audit_failures_total",
             "Gaps in a cluster's audit log, by cause: FactsLost (somebody shortened, emptied or deleted its topic),"
-            " NotRecorded (Sluice has acted, and the entry couldn't be written).",
+            " NotRecorded (Sluice has acted, and the entry couldn't be written). A series remains for ten minutes after"
+            " its cluster is deleted.",
             ["namespace", "cluster", "cause"],
+            registry,
         )
         self._owned: dict[Key, dict[Gauge, set[Labels]]] = {}
         self._is_leader = True
@@ -248,7 +262,7 @@ class Metrics:
         self._is_leader = leads
         if not leads:
             for owner in list(self._owned):
-                self.forget(owner)
+                self._forget_gauges(owner)
             for gauge in self.registry.bulk:
                 gauge.forget(None)
 
@@ -297,6 +311,11 @@ class Metrics:
 
     def forget(self, owner: Key) -> None:
         """Remove all series of an object that is gone."""
+        self.glass_broken.forget(owner)
+        self.audit_failures.forget(owner)
+        self._forget_gauges(owner)
+
+    def _forget_gauges(self, owner: Key) -> None:
         for bulk in self.registry.bulk:
             bulk.forget(owner)
         for gauge, series in self._owned.pop(owner, {}).items():

@@ -9,6 +9,7 @@ from prometheus_client.metrics import MetricWrapperBase
 
 from sluice.observability.bulk_gauge import BulkGauge
 from sluice.observability.metrics import Metrics, ProbeMetrics
+from sluice.observability.object_counter import ObjectCounter
 
 PAGE: Final = "metrics.md"
 PROCESS: Final = (
@@ -23,7 +24,7 @@ PROCESS: Final = (
 _OF_OBJECTS: Final = "namespace"
 """The label that marks metrics about objects, which only the leader reports."""
 
-Metric = tuple[str, MetricWrapperBase | BulkGauge]
+Metric = tuple[str, MetricWrapperBase | BulkGauge | ObjectCounter]
 """Name as it is scraped, and the metric."""
 
 
@@ -71,7 +72,7 @@ def list_metrics() -> list[Metric]:
         m
         for owner in (operator_metrics, probe)
         for m in vars(owner).values()
-        if isinstance(m, MetricWrapperBase | BulkGauge)
+        if isinstance(m, MetricWrapperBase | BulkGauge | ObjectCounter)
     ]
     # The library has no other way to a metric's name and labels while it has no series.
     return sorted((f"{m._name}_total" if m._type == "counter" else str(m._name), m) for m in collectors)

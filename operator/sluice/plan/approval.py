@@ -252,6 +252,13 @@ def decide_approval(
     return ApprovalRuling(waits=waits)
 
 
+def describe_broken_glass(approval: ReplayApproval) -> str:
+    """The clause that says how many approvals are missing, who broke the glass, and why."""
+    glass = approval.broken_glass
+    cause = f"{glass.user} broke the glass: {glass.reason}" if glass else ""
+    return f"with {len(approval.approvers)} of the {approval.needed} approvals that it needs, since {cause}"
+
+
 def _wait_text(wanted: int, users: Sequence[str], plan_hash: str, requester: str | None, command: str) -> str:
     have = f"has {len(users)} ({', '.join(users)})" if users else "has none"
     others = f"people other than {requester}" if requester else "different people (the requester isn't known)"

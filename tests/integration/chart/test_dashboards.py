@@ -62,7 +62,7 @@ class Operator:
         metrics.replace(owner, metrics.replay_records, {replay: 90 * second})
         metrics.replace(owner, metrics.replay_bytes, {replay: 9000 * second})
         metrics.replace(owner, metrics.replay_positions_moved, {replay: 4})
-        metrics.glass_broken.labels(*replay).inc()
+        metrics.glass_broken.count(owner, owner)
         metrics.queue_depth.labels("Topic").set(1)
         metrics.reconciles.labels("Topic", "success").inc()
         self.probe.end_to_end.labels(*broker).observe(0.01)

@@ -102,6 +102,8 @@ NOT_FROM_KAFKA: Final = {
     "sluice_queue_depth",
     "sluice_reconciles_total",
     "sluice_replay_glass_broken_total",
+    "sluice_user_former_login_end_timestamp_seconds",
+    "sluice_user_former_login_warning_timestamp_seconds",
 }
 """Metrics of the operator itself, and copies of what objects in Kubernetes say."""
 

@@ -30,6 +30,7 @@ from sluice.engine.erasure.observation import observe_erasure
 from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError
 from sluice.engine.erasure.status import report_erasure_phase, save_erasure_status
 from sluice.engine.runtime.archived_holds import read_archived_holds
+from sluice.engine.runtime.broken_glass import report_broken_glass
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context, Outcome
@@ -219,11 +220,8 @@ class ErasureRun:
             await self._report(ErasurePhase.AWAITING_APPROVAL, f"{has}; {ruling.waits}")
             return Outcome(_APPROVAL_SECONDS)
         if ruling.approval is not None and ruling.approval != erasure.status.approval:
+            report_broken_glass(self.context, erasure, ruling.approval)
             await self._save(approval=ruling.approval)
-            if (glass := ruling.approval.broken_glass) is not None:
-                message = f"it begins without its approvals: {glass.user} broke the glass: {glass.reason}"
-                self.context.events.publish(erasure, "Warning", Reason.GLASS_BROKEN, message)
-                self.context.metrics.glass_broken.labels(erasure.namespace, erasure.name).inc()
         return None
 
     async def _begin(self) -> None:

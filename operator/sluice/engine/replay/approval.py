@@ -9,6 +9,7 @@ from sluice.api.replay import Mode
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.engine.replay.audit import ReplayAudit
+from sluice.engine.runtime.broken_glass import report_broken_glass
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import approvals_for
 from sluice.plan.approval import decide_approval
@@ -45,6 +46,7 @@ async def check_approvals(
     if ruling.waits is not None:
         return report_awaiting_approval(job, planned, why + ruling.waits, **plan)
     if ruling.approval is not None and ruling.approval != job.status.approval:
+        report_broken_glass(context, job, ruling.approval)
         return report_approved(ruling.approval)
     return None
 

@@ -110,5 +110,3 @@ def _set_metrics(context: Context, job: ReplayJob, report: ReplayReport) -> None
         metrics.replace(job.key, metrics.replay_bytes, {labels: measured.bytes})
     if report.positions_moved is not None:
         metrics.replace(job.key, metrics.replay_positions_moved, {labels: report.positions_moved})
-    if report.reason is Reason.GLASS_BROKEN:
-        metrics.glass_broken.labels(*labels).inc()

@@ -27,6 +27,7 @@ from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.restore.targets import create_targets
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.archives import explain_archive_error
+from sluice.engine.runtime.broken_glass import report_broken_glass
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context, Outcome
@@ -187,6 +188,7 @@ class ClusterRestores:
             if isinstance(planned, RestoreStatus):
                 return planned
             await require_unchanged(self._context, current.cluster)
+            report_broken_glass(self._context, current.cluster, planned.status.approval)
             await records.write(record := planned)
         if record.stage is RestoreStage.ENDED:
             return record.status.model_copy(update={"kafka_id": current.kafka_id})

@@ -149,7 +149,7 @@ class AuditService:
     def _warn(self, about: AnyResource, cluster: Cluster, reason: Reason, message: str) -> None:
         _LOG.warning("%s: %s", about.key, message)
         self._context.events.publish(about, "Warning", reason, message, action="Audit")
-        self._context.metrics.audit_failures.labels(cluster.namespace, cluster.name, reason.value).inc()
+        self._context.metrics.audit_failures.count(cluster.key, (cluster.namespace, cluster.name, reason.value))
 
     def _record(self, about: AnyResource, entry: AuditEntry) -> AuditRecord:
         at, job = entry.at or format_time(self._context.clock()), entry.job or f"{about.namespace}/{about.name}"

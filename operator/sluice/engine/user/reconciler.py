@@ -7,10 +7,9 @@ from datetime import timedelta
 from typing import Final
 
 from sluice.api.base import Condition
-from sluice.api.objects import Cluster, Key, User, is_paused, ready_condition
-from sluice.api.reading import read_what_is_known
+from sluice.api.objects import Cluster, Key, User
 from sluice.api.reasons import Reason
-from sluice.api.user import AuthenticationType, UserStatus
+from sluice.api.user import AuthenticationType
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.first_steps import (
@@ -30,6 +29,7 @@ from sluice.engine.user.adoption import find_origin
 from sluice.engine.user.backpressure import UserThrottle
 from sluice.engine.user.client_restarts import record_clients, restart_clients
 from sluice.engine.user.deletion import finalize_users
+from sluice.engine.user.expiry import measure_expiry, warn_of_ending_logins
 from sluice.engine.user.external_rotation import UserPrincipals
 from sluice.engine.user.fixed_credentials import FixedCredentials
 from sluice.engine.user.logins import UserLogins
@@ -54,7 +54,6 @@ from sluice.plan.tenant.used_names import NameKind
 from sluice.plan.user.acl_lockout import ExistingAcls
 from sluice.plan.user.changes import desired_acls, has_external_credentials, principal, user_name
 from sluice.plan.user.external_rotation import explain_unmanaged_principals, rotates_by_principals
-from sluice.plan.user.former_logins import certificate_times
 from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name
 from sluice.plan.user.scram import SCRAM
@@ -126,7 +125,7 @@ class UserReconciler:
             return results | await self._throttle.finish(results)
         finally:
             for key in keys:
-                measure_certificates(self._context, key)
+                measure_expiry(self._context, key)
 
     async def _reconcile(self, keys: Sequence[Key]) -> Results:
         context, due = self._context, DueObjects[User](self._context, keys)
@@ -154,7 +153,9 @@ class UserReconciler:
         user, status, now = work.user, work.status, self._context.clock()
         settled = conditions.is_ready(user) and user.status.observed_generation == user.generation
         late = await explain_late_rights(work.scan.admin, user, work.observed, settled=settled)
-        message = ". ".join(filter(None, [work.password_refusal, late, *work.notes]))
+        ending, warn_at = warn_of_ending_logins(self._context, user, status.former_logins, now)
+        work.check_times += warn_at
+        message = ". ".join(filter(None, [work.password_refusal, late, *ending, *work.notes]))
         ready = _applied_conditions(self._context, user, message)
         if work.password_refusal and ready[0].status == "True":
             ready = conditions.stalled_conditions(user, now, Reason.PASSWORD_REFUSED, message)
@@ -200,17 +201,6 @@ async def _choose_credentials(work: UserWork) -> None:
         work.credentials = UserLogins(work)
     else:
         work.credentials = FixedCredentials(work)
-
-
-def measure_certificates(context: Context, key: Key) -> None:
-    """Export when the first certificate expires that the User's clients depend on, and when it is to be replaced."""
-    if (body := context.index.get(key)) is None:
-        return
-    status = read_what_is_known(UserStatus, body.get("status") or {}) or UserStatus()
-    times = certificate_times(status, renewing=ready_condition(body).get("status") == "True" and not is_paused(body))
-    metrics, labels = context.metrics, (*key, status.secret_name or "")
-    for gauge, time in zip((metrics.certificate_end, metrics.certificate_renewal), times, strict=True):
-        metrics.replace(key, gauge, {labels: time.timestamp()} if time else {})
 
 
 def _applied_conditions(context: Context, user: User, message: str) -> list[Condition]:

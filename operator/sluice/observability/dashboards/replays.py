@@ -9,6 +9,12 @@ from sluice.observability.dashboards.shared import ALERTS, NONE_IS_GOOD, not_rea
 
 _NAMESPACES: Final = "$replay_namespace"
 _OF: Final = f'namespace=~"{_NAMESPACES}"'
+_GLASS: Final = f"sluice_replay_glass_broken_total{{{_OF}}}"
+# A series comes with its first count, which increase() wouldn't see.
+_BROKEN_GLASSES: Final = (
+    f"sum(max_over_time({_GLASS}[$__range]) - ({_GLASS} offset $__range or 0 * max_over_time({_GLASS}[$__range])))"
+    " or vector(0)"
+)
 _LEGEND: Final = "{{namespace}}/{{name}}"
 
 
@@ -55,8 +61,8 @@ DASHBOARD: Final = Dashboard(
                 ),
                 Panel(
                     "Begun without approval",
-                    "Replays that were started without the approvals that they need, within the time that is shown.",
-                    (PanelQuery(f"sum(increase(sluice_replay_glass_broken_total{{{_OF}}}[$__range])) or vector(0)"),),
+                    "Replays, erasures and restores that began without their approvals, within the time that is shown.",
+                    (PanelQuery(_BROKEN_GLASSES),),
                     Visualization.NUMBER,
                     colors=NONE_IS_GOOD,
                     width=6,

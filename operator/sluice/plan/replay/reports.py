@@ -17,6 +17,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_plan import ReplayPlan
+from sluice.plan.approval import describe_broken_glass
 from sluice.plan.replay.control import describe_revocation, wanted_state
 from sluice.plan.replay.planning.duplicate_warnings import describe_repeats
 from sluice.plan.replay.planning.range_and_target_warnings import (
@@ -113,8 +114,7 @@ def report_approved(approval: ReplayApproval) -> ReplayReport:
     """Report the approvals with which a replay begins; the status keeps them, whatever becomes of the annotations."""
     report = ReplayReport(fields={"approval": approval}, goes_on=True)
     if approval.broken_glass is not None:
-        message = f"it begins {_describe_glass(approval)}"
-        return replace(report, reason=Reason.GLASS_BROKEN, message=message, event="Warning")
+        return report  # its Event is the same for every kind
     users = ", ".join(approver.user for approver in approval.approvers)
     message = f"plan {approval.plan_hash} was approved by {users}"
     return replace(report, reason=Reason.APPROVED, message=message, event="Normal")
@@ -276,13 +276,7 @@ def describe_plan(job: ReplayJob, plan: ReplayPlan) -> str:
 
 def _describe_break_glass(job: ReplayJob) -> str:
     approval = job.status.approval
-    return f"; it began {_describe_glass(approval)}" if approval and approval.broken_glass else ""
-
-
-def _describe_glass(approval: ReplayApproval) -> str:
-    glass = approval.broken_glass
-    cause = f"{glass.user} broke the glass: {glass.reason}" if glass else ""
-    return f"with {len(approval.approvers)} of the {approval.needed} approvals that it needs, since {cause}"
+    return f"; it began {describe_broken_glass(approval)}" if approval and approval.broken_glass else ""
 
 
 def _describe_stop(plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:

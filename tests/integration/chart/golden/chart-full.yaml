@@ -1783,6 +1783,22 @@ spec:
           of their lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
           CAs only if spec.keys gives them a lifetime: replace others yourself.'
         runbook_url: https://docs.example/runbooks/SluiceCertificateExpiring.md
+    - alert: SluiceLoginEnding
+      expr: 'min by (namespace, name, login) (sluice_user_former_login_end_timestamp_seconds)
+
+        and
+
+        min by (namespace, name, login) (sluice_user_former_login_warning_timestamp_seconds) <= time()
+
+        '
+      labels:
+        severity: warning
+      annotations:
+        summary: 'User {{ $labels.namespace }}/{{ $labels.name }}: clients still use the login {{ $labels.login }}, which
+          ends soon'
+        description: 'The login was replaced, and ends at {{ $value | humanizeTimestamp }}. Kafka then refuses its clients.
+          Restart them with the present Secret: the User''s condition Ready names them.'
+        runbook_url: https://docs.example/runbooks/SluiceLoginEnding.md
     - alert: SluiceQuorumNotSpread
       expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{type="QuorumSpread", status="False"})
 
@@ -2044,15 +2060,15 @@ spec:
           that can be normal: the runbook says how to find out.'
         runbook_url: https://docs.example/runbooks/SluiceReplayStuck.md
     - alert: SluiceGlassBroken
-      expr: "sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))\n>\n(\n  sum by (namespace, name)\
-        \ (max_over_time(sluice_replay_glass_broken_total[1h] offset 1h))\n  or\n  0 * sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))\n\
-        )\n"
+      expr: "sum by (kind, namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))\n>\n(\n  sum by (kind, namespace,\
+        \ name) (max_over_time(sluice_replay_glass_broken_total[1h] offset 1h))\n  or\n  0 * sum by (kind, namespace, name)\
+        \ (max_over_time(sluice_replay_glass_broken_total[1h]))\n)\n"
       labels:
         severity: warning
       annotations:
-        summary: ReplayJob {{ $labels.namespace }}/{{ $labels.name }} has begun without the approvals that it needs
-        description: Within the last hour, somebody started the replay without the approvals that it needs. The replay's conditions
-          and the audit log say who it was, and why. This alert ends after one hour.
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: somebody has skipped the approvals'
+        description: Within the last hour, somebody started a replay, an erasure or a restore without the approvals that it
+          needs. The Event GlassBroken and the audit log say who it was, and why. This alert ends after one hour.
         runbook_url: https://docs.example/runbooks/SluiceGlassBroken.md
     - alert: SluiceAuditIncomplete
       expr: "sum by (namespace, cluster, cause) (max_over_time(sluice_audit_failures_total[1h]))\n>\n(\n  sum by (namespace,\

@@ -414,6 +414,28 @@ tests:
         exp_samples:
           - labels: '{severity="warning", secret="kafka-node-certificates", kind="MessagingCluster", namespace="demo", name="kafka"}'
             value: 1
+  - name: 'a login in use is about to end, until its clients are restarted'
+    interval: 1m
+    input_series:
+      - series: 'sluice_user_former_login_end_timestamp_seconds{namespace="shop",name="billing",login="billing~1"}'
+        values: '3600x45 stale'
+      - series: 'sluice_user_former_login_warning_timestamp_seconds{namespace="shop",name="billing",login="billing~1"}'
+        values: '1800x45 stale'
+      # It was replaced only a short while ago.
+      - series: 'sluice_user_former_login_end_timestamp_seconds{namespace="shop",name="billing",login="billing~2"}'
+        values: '1209600x60'
+      - series: 'sluice_user_former_login_warning_timestamp_seconds{namespace="shop",name="billing",login="billing~2"}'
+        values: '604800x60'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceLoginEnding", alertstate="firing"})
+        eval_time: 29m
+      - expr: count by (namespace, name, login, severity) (ALERTS{alertname="SluiceLoginEnding", alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - labels: '{severity="warning", namespace="shop", name="billing", login="billing~1"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceLoginEnding", alertstate="firing"})
+        eval_time: 50m
   - name: 'a group that falls behind; one that catches up'
     interval: 1m
     input_series:
@@ -684,6 +706,29 @@ tests:
         eval_time: 160m
         exp_samples:
           - labels: '{severity="warning", namespace="demo", name="by-another-replica"}'
+            value: 1
+  - name: 'a broken glass names the kind, and is reported for an hour although its object is deleted'
+    interval: 1m
+    input_series:
+      - series: 'sluice_replay_glass_broken_total{kind="MessagingCluster",namespace="demo",name="kafka",pod="a"}'
+        values: '_x10 1x190'
+      # It is deleted at once. Another one of its name counts on.
+      - series: 'sluice_replay_glass_broken_total{kind="Erasure",namespace="demo",name="kafka",pod="a"}'
+        values: '_x10 1x10 stale _x70 2x10 stale'
+    promql_expr_test:
+      - expr: count by (kind) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{kind="MessagingCluster"}'
+            value: 1
+          - labels: '{kind="Erasure"}'
+            value: 1
+      - expr: count by (kind) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing"})
+        eval_time: 85m
+      - expr: count by (kind) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing"})
+        eval_time: 95m
+        exp_samples:
+          - labels: '{kind="Erasure"}'
             value: 1
   - name: 'a gap in the audit log is reported for an hour'
     interval: 1m

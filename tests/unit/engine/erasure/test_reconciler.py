@@ -396,6 +396,7 @@ async def test_a_broken_glass_lets_it_begin_and_is_recorded() -> None:
     assert read_phase(world, key) == "ValuesErased"
     assert world.read_facts()[0]["reason"] == "court order"
     assert "GlassBroken" in world.reasons
+    assert world.context.metrics.registry.get_sample_value("sluice_replay_glass_broken_total", key._asdict()) == 1
 
 
 async def test_an_approved_erasure_takes_no_other_key(world: World) -> None:

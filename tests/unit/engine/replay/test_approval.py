@@ -243,9 +243,7 @@ async def test_each_step_is_an_event_and_a_broken_glass_a_warning(world: World, 
     told = await events(world)
     assert list(told) == ["Planned", "AwaitingApproval", lets_it, "Running", "Completed"]
     assert told[lets_it] == loud
-    counted = world.context.metrics.registry.get_sample_value(
-        "sluice_replay_glass_broken_total", {"namespace": JOB.namespace, "name": JOB.name}
-    )
+    counted = world.context.metrics.registry.get_sample_value("sluice_replay_glass_broken_total", JOB._asdict())
     assert counted == (1 if lets_it == "GlassBroken" else None)
 
 

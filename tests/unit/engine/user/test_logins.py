@@ -226,9 +226,11 @@ async def test_a_login_in_use_stays_until_the_longest_overlap_and_the_status_say
         await reconcile_user(world, days=1)
     assert lets_in(world, first)
     assert world.message(USER_KEY) == (
+        "clients that still use billing will soon be refused. "
         "the former login billing was recently used by 10.0.0.7 (last at 2026-03-08T12:00:00Z): restart that client"
         " with the present Secret, unless that is done; the login ends at 2026-03-09T12:00:00Z"
     )
+    assert world.reasons.count("LoginEnding") == 1
     world.billing.used["billing"] = world.now + timedelta(days=1)
     await reconcile_user(world, days=1)
     assert not lets_in(world, first)

@@ -1,0 +1,46 @@
+"""Former logins that will end while clients still use them, and the time at which Sluice begins to warn of that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.keys import FormerLogin
+from sluice.plan.times import format_time
+
+LONGEST_WARNING: Final = timedelta(days=7)
+
+
+@dataclass(frozen=True)
+class ComingEnd:
+    """A former login that is in use, and the time ``at`` which ``maxOverlap`` or its certificate's expiry ends it."""
+
+    login: FormerLogin
+    at: datetime
+
+    @property
+    def warn_at(self) -> datetime:
+        """The beginning of the warning. Clients get the first half of the overlap to switch by themselves."""
+        return self.at - min(LONGEST_WARNING, (self.at - self.login.replaced_at) / 2)
+
+    @property
+    def summary(self) -> str:
+        """The sentence for the User's condition, which names the clients and the time by itself."""
+        return f"clients that still use {self.login.name} will soon be refused"
+
+    def describe(self) -> str:
+        """The message of the Event."""
+        login = self.login
+        cause = "its certificate expires" if self.at == login.certificate_not_after else "keys.maxOverlap is over"
+        last = f", last by {login.last_client}" if login.last_client else ""
+        return (
+            f"the former login {login.name} is still in use{last}. It ends at {format_time(self.at)}, when {cause}, and"
+            " Kafka then refuses its clients. Restart them with the present Secret: the condition Ready names them"
+        )
+
+
+def list_coming_ends(logins: Iterable[FormerLogin]) -> list[ComingEnd]:
+    """The ends of the former logins that are known to be in use, and don't stay valid for as long as they are used."""
+    return [ComingEnd(login, login.ends_at_latest) for login in logins if login.in_use and login.ends_at_latest]
