@@ -2,6 +2,7 @@
 
 from tests.simulation.subjects import archives
 from tests.simulation.subjects.cluster import ExternalCluster
+from tests.simulation.subjects.consumed_records import ConsumedRecords
 from tests.simulation.subjects.consumers import Consumers
 from tests.simulation.subjects.contracts import CONTRACTS
 from tests.simulation.subjects.erasures import Erasures
@@ -43,7 +44,7 @@ ARCHIVING = (
 
 THEMES = {
     "topics": COMMON,
-    "positions": (*COMMON, Consumers, Positions),
+    "positions": (*COMMON, Consumers, Positions, ConsumedRecords),
     "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
     "lifetimes": (ExternalCluster, *LIFETIMES),
     "lag": (ExternalCluster, ServiceFaults, GitOps, Consumers, Lag),

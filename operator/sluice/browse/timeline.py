@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Final
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.browse.timeline_marks import MarkSources
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.offsets import EARLIEST, LATEST, NEWEST, READ_COMMITTED, READ_UNCOMMITTED
+from sluice.kafka.admin.offsets import LATEST, READ_COMMITTED, READ_UNCOMMITTED
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.record_times import TimeReader
+from sluice.kafka.time_lookup import EARLIEST, NEWEST
 from sluice.plan.browse import timeline as plan
 from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, TopicTimeline
 from sluice.plan.browse.timeline_marks import MarkPlacer

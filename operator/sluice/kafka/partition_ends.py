@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import TypeVar
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import Topics
 from sluice.kafka.errors import ResultsByKey
+from sluice.kafka.time_lookup import look_up_times
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicPartition
 
@@ -26,15 +28,33 @@ async def read_ends(admin: KafkaAdmin, topics: Topics) -> ResultsByKey[str, dict
 
 
 async def read_offsets_by_age(
-    admin: KafkaAdmin, times_ms: Mapping[str, int], ends: EndsOfTopics, topics: Topics
+    admin: KafkaAdmin, times_ms: Mapping[str, int], ends: EndsOfTopics, topics: Topics, *, count_undated: bool = False
 ) -> ResultsByKey[str, dict[TopicPartition, int]]:
-    """For each partition, the offset before which all records are older than its topic's time in ``times_ms``."""
+    """For each partition, the offset before which all dated records are older than its topic's time in ``times_ms``.
+
+    It may be too early: commit markers count as records. Records without a timestamp may lie before it, so a deletion
+    also needs `find_deletion_limits`. A partition without any timestamp gets its start, or with ``count_undated`` its
+    end. ``ends`` have to be read before, so that records written meanwhile are behind them.
+    """
     known = {place: bounds for name in times_ms for place, bounds in ends[name].items()}
-    if not known:
-        return ResultsByKey()
-    return group_answers_by_topic(
-        await admin.each_end_of_older({place: times_ms[place.topic] for place in known}, known, topics)
-    )
+    times = {place: times_ms[place.topic] for place in known}
+    lookups = await look_up_times(partial(admin.each_offset, topics=topics), times)
+    offsets = {}
+    for place, lookup in lookups.found.items():
+        start, end = known[place]
+        if lookup.offset is None:
+            offsets[place] = end if lookup.has_timestamps or count_undated else start
+        else:
+            offsets[place] = max(start, min(lookup.offset, end))
+    return group_answers_by_topic(ResultsByKey(offsets, lookups.errors))
+
+
+async def read_first_dated(admin: KafkaAdmin, topics: Topics) -> ResultsByKey[str, dict[TopicPartition, int]]:
+    """The first offset with a timestamp, in the partitions where Kafka finds one."""
+    places = [TopicPartition(name, part.id) for name, topic in topics.items() for part in topic.partitions]
+    answers = await admin.each_offset(dict.fromkeys(places, 0), topics=topics)
+    offsets = {place: at.offset for place, at in answers.found.items() if at.offset is not None}
+    return group_answers_by_topic(ResultsByKey(offsets, answers.errors))
 
 
 def group_answers_by_topic(answers: ResultsByKey[TopicPartition, T]) -> ResultsByKey[str, dict[TopicPartition, T]]:

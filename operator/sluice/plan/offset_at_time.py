@@ -7,15 +7,25 @@ transaction ended, or a single record dated ahead, long before the others are th
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from statistics import median_low
-from typing import Final
+from typing import Final, NamedTuple
 
 DISORDER_MS: Final = 3_600_000
 """Timestamps that go back by up to this much still count as in order."""
 FOLLOWING: Final = 10
 """Number of later records that are compared with a record, to tell whether it is dated ahead."""
+
+
+def is_dated(time_ms: int) -> bool:
+    """Whether this is a real timestamp. A record without one has -1, and may be of any age."""
+    return time_ms >= 0
+
+
+def is_undated(time_ms: int) -> bool:
+    """Whether this is what Kafka has in place of a missing timestamp."""
+    return time_ms < 0
 
 
 @dataclass(frozen=True)
@@ -51,6 +61,10 @@ class RecordTimes:
         """Offset and timestamp of each record with a timestamp at or after ``since_ms``."""
         return (record for record in zip(self.offsets, self.times_ms, strict=True) if record[1] >= since_ms)
 
+    def find_first(self, matches: Callable[[int], bool]) -> int | None:
+        """The offset of the first record whose timestamp matches, or None."""
+        return next((offset for offset, ms in zip(self.offsets, self.times_ms, strict=True) if matches(ms)), None)
+
     def before(self, offset: int) -> RecordTimes:
         """The records before an offset."""
         count = bisect_left(self.offsets, offset)
@@ -63,6 +77,32 @@ def sample_offsets(start: int, end: int, count: int) -> list[int]:
     growing = (length >> step for step in range(half, 0, -1))
     even = (length * step // (count - half) for step in range(1, count - half + 1))
     return sorted({start + min(distance, length - 1) for distance in (*growing, *even)}) if length > 0 else []
+
+
+class DeletionLimit(NamedTuple):
+    """The offset before which records may be deleted for their age, and whether undated records are the reason."""
+
+    offset: int
+    is_undated: bool = False
+
+
+def limit_deletion(offsets: range, first: RecordTimes | None, last: RecordTimes | None) -> DeletionLimit:
+    """Stop a deletion of ``offsets`` before records without a timestamp, and before records that couldn't be read.
+
+    ``first`` are the records from the range's start on, and ``last`` those of its last offset. Reading all records in
+    between would mean consuming the whole topic. They count as old if these two samples are.
+    """
+    if first is None:
+        return DeletionLimit(offsets.start)
+    if (undated := first.before(offsets.stop).find_first(is_undated)) is not None:
+        return DeletionLimit(undated, is_undated=True)
+    if first.end >= offsets.stop:
+        return DeletionLimit(offsets.stop)
+    if last is None:
+        return DeletionLimit(first.end)
+    if last.before(offsets.stop).find_first(is_undated) is not None:
+        return DeletionLimit(first.end, is_undated=True)
+    return DeletionLimit(offsets.stop)
 
 
 @dataclass(frozen=True)

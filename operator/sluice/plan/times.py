@@ -9,6 +9,7 @@ FIRST_TIME: Final = datetime(1970, 1, 1, tzinfo=UTC)
 """Kafka looks up no earlier time, and no record has one: whatever begins before it begins with the first record."""
 LOSS_REPORTED_FOR: Final = timedelta(days=1)
 """The time for which a condition reports a loss."""
+_NO_TIMESTAMP: Final = -1
 _UNITS: Final = (("day", 86_400), ("hour", 3600), ("minute", 60), ("second", 1))
 
 _EARLIEST_GUESS: Final = datetime(2000, 1, 1, tzinfo=UTC)
@@ -32,6 +33,8 @@ def to_utc(time: datetime) -> datetime:
 
 def format_day(time_ms: int) -> str:
     """Format a record's timestamp as a date; as a number if a producer wrote one that is out of range."""
+    if time_ms == _NO_TIMESTAMP:
+        return "an unknown time"
     try:
         return f"{datetime.fromtimestamp(time_ms / 1000, UTC):%Y-%m-%d}"
     except (ValueError, OverflowError, OSError):
@@ -40,6 +43,8 @@ def format_day(time_ms: int) -> str:
 
 def format_ms(time_ms: int) -> str:
     """Format Unix milliseconds to the second; as a number if a producer wrote a timestamp that is out of range."""
+    if time_ms == _NO_TIMESTAMP:
+        return format_day(time_ms)
     try:
         return format_time(datetime.fromtimestamp(time_ms // 1000, UTC))
     except (ValueError, OverflowError, OSError):

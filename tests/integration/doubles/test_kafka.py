@@ -9,10 +9,10 @@ from contextlib import asynccontextmanager
 import pytest
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.offsets import NEWEST
 from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kafka.records.leader_epochs import EpochEnd
 from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.time_lookup import NEWEST
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from tests.integration.doubles import kafka_requests as requests
 from tests.simulation.kafka import NO_TIMESTAMP, Kafka, Network, Record, settings

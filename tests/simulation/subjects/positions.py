@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
 
-from tests.simulation.kafka import Change
+from tests.simulation.kafka import NO_TIMESTAMP, Change, NewRecord
 from tests.simulation.simulation import OPERATOR_PRINCIPAL
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
@@ -13,6 +13,7 @@ from tests.simulation.subjects.consumers import INVOICES, SHIPPING, to_group_key
 from tests.simulation.subjects.topics import NAMES, ORDERS, to_topic_key
 
 GROUPS = (INVOICES, SHIPPING)
+KEEP = "7d"
 LETTERS = "orders-dlq"
 SNAPSHOTS = "sluice-group-snapshots"
 _STILL_LOST = "can't restore them: the group has members"
@@ -75,7 +76,7 @@ class Positions(Subject):
         for resource in ("Topic", "Group", "TransactionalId"):
             kafka.add_acl(OPERATOR_PRINCIPAL, "All", resource, "*")
         kafka.create_topic(LETTERS, 1, {"retention.ms": "259200000"})
-        self.simulation.cluster.spec["retention"] = {"classes": [{"name": "week", "keep": "7d"}]}
+        self.simulation.cluster.spec["retention"] = {"classes": [{"name": "week", "keep": KEEP}]}
 
     # Acts
 
@@ -90,17 +91,19 @@ class Positions(Subject):
         self.simulation.consumers.declare(SHIPPING, topics=[ORDERS])
 
     @action(1.5, name=GROUPS)
-    def keep_orders_for(self, name):
-        retention = {"class": "week", "untilConsumedBy": {"groups": [name], "atMost": "60d"}}
+    def keep_orders_for(self, name, extra="60d", disk=None):
+        rule = {"groups": [name], "atMost": extra} | ({"whileDiskBelow": disk} if disk else {})
+        retention = {"class": "week", "untilConsumedBy": rule}
         self.simulation.edit(to_topic_key(ORDERS), {"config": None, "retention": retention})
 
     @action(2)
     def watch_dead_letters(self):
         self.simulation.consumers.declare(INVOICES, deadLetters={"topic": LETTERS, "maxSeconds": 30 * 86_400})
 
-    @action(2)
-    def write_dead_letters(self):
-        self.simulation.kafka.produce(LETTERS, 0, b"first", b"second")
+    @action(2, dated=(True, True, False))
+    def write_dead_letters(self, dated=True):
+        timestamp = None if dated else NO_TIMESTAMP
+        self.simulation.kafka.produce(LETTERS, 0, *(NewRecord(None, value, (), timestamp) for value in (b"1", b"2")))
 
     @action(4, always=True, name=NAMES, partition=range(4))
     def write_to_one_partition(self, name, partition):
@@ -305,6 +308,8 @@ class Positions(Subject):
         watched.watches_letters = "deadLetters" in spec and "deadLetters" in simulation.get_status(key)
         if letters.get("message", "").startswith("the age of the dead letters"):
             simulation.violate("the age of dead letters is known, or the condition says why not", letters["message"])
+        if simulation.get_status(key).get("deadLetters", {}).get("oldest", "").startswith("1970"):
+            simulation.violate("a dead letter without a timestamp doesn't count as old", letters)
         taken = simulation.get_condition(key, "SnapshotsTaken")
         if taken.get("status") == "False" and not self._was_restored:
             since = datetime.fromisoformat(taken["lastTransitionTime"]).timestamp()
@@ -336,7 +341,8 @@ class Positions(Subject):
 
     def _is_kept_for(self, name, log):
         retention = self.simulation.get_status(to_topic_key(log.topic.name)).get("retention", {})
-        return name in retention.get("untilConsumedBy", {}).get("groups", ())
+        rule = retention.get("untilConsumedBy", {})
+        return name in rule.get("groups", ()) and not is_disk_full(self.simulation.kafka, rule)
 
     def _is_attended(self, name):
         simulation = self.simulation
@@ -347,6 +353,12 @@ class Positions(Subject):
     def _find(self, place):
         topic = self.simulation.kafka.topics.get(place[0])
         return topic.partitions[place[1]] if topic and place[1] < len(topic.partitions) else None
+
+
+def is_disk_full(kafka, rule):
+    """Whether a broker's disk has reached the ``whileDiskBelow`` of an ``untilConsumedBy``."""
+    limit = int(rule.get("whileDiskBelow", "100%").removesuffix("%"))
+    return any(100 * broker.other_bytes >= limit * broker.disk_bytes for broker in kafka.brokers.values())
 
 
 def _identify(log):

@@ -156,3 +156,15 @@ def test_a_new_operator_tells_again_of_snapshots_that_still_fail():
         simulation.faults.mend(then=35)
         notices = simulation.find_notices(to_group_key(INVOICES))
         assert [one.reason for one in notices if one.type == "Warning"] == ["KafkaRefused"] * 2
+
+
+def test_consumed_records_without_a_timestamp_stay_and_dead_letters_without_one_are_not_old():
+    with story("positions", 1) as simulation:
+        simulation.positions.watch_dead_letters()
+        simulation.positions.write_dead_letters(dated=False)
+        simulation.consumed_records.write_for_group(name=INVOICES, ages=("undated", "now"), fate="consumed")
+        assert simulation.consumers.get_offsets(INVOICES)[ORDERS, 0] == 2
+        assert simulation.kafka.find_partition(ORDERS, 0).start == 0
+        letters = simulation.get_condition(to_group_key(INVOICES), "DeadLettersWithinLimit")
+        assert letters["status"] == "Unknown"
+        assert "have no timestamp" in letters["message"]

@@ -41,6 +41,7 @@ from sluice.plan.group.dead_letters import (
 from sluice.plan.group.lag import BatchTime, PartitionEnds, condition_of
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.offset_at_time import is_undated
 from sluice.plan.ownership import find_owners
 from sluice.plan.topic.retention_checks import update_finding
 
@@ -233,6 +234,11 @@ class DeadLettersStep(GroupStep):
             return make_condition(_WITHIN, False, Reason.TOO_MANY_DEAD_LETTERS, message + note)
         if letters.max_seconds is not None and waiting.seconds is None:
             message = f"the age of the dead letters in topic {letters.topic} isn't known"
+            if waiting.is_undated:
+                message = (
+                    f"dead letters in topic {letters.topic} have no timestamp, so their age isn't known. Have their"
+                    " producer set timestamps, or set message.timestamp.type: LogAppendTime on the topic"
+                )
             return make_condition(_WITHIN, None, Reason.DEAD_LETTERS_UNKNOWN, message + note)
         message = f"the dead letters in topic {letters.topic} exceed no limit"
         if former is not None and former.reason == Reason.TOO_MANY_DEAD_LETTERS and not lost:
@@ -276,6 +282,7 @@ async def _count_waiting(
         records=sum(records.values()),
         seconds=None if None in ages else max(filter(None, ages), default=0.0),
         last_hour=sum(min(size, max(0, left[number].end - earlier[number])) for number, size in records.items()),
+        is_undated=any(batch and is_undated(batch.timestamp_ms) for batch in memory.batches.values()),
     )
 
 
@@ -292,7 +299,7 @@ def _answer(group: ConsumerGroup, before: DeadLettersStatus, waiting: WaitingLet
 
 def _oldest(memory: _DeadLetterCache) -> str | None:
     times = [batch.timestamp_ms // 1000 for batch in memory.batches.values() if batch and not batch.control]
-    return format_time(datetime.fromtimestamp(min(_LAST_SECOND, max(0, min(times))), UTC)) if times else None
+    return format_time(datetime.fromtimestamp(min(_LAST_SECOND, *times), UTC)) if times and min(times) >= 0 else None
 
 
 async def latest_reasons(

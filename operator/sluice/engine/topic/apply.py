@@ -239,7 +239,8 @@ async def _count(
     topics = {name: topic for name, (topic, _) in shorter.items()}
     ends = await read_ends(admin, topics)
     times = {name: now_ms - age for name in ends.found if (age := shorter[name][1].limit_ms) is not None}
-    older = await read_offsets_by_age(admin, times, ends.found, topics)
+    # Kafka deletes segments without timestamps by the age of their files, which no client can see.
+    older = await read_offsets_by_age(admin, times, ends.found, topics, count_undated=True)
     times = {name: now_ms - age for name in ends.found if (age := shorter[name][1].trim_ms) is not None}
     trimmable = await read_offsets_by_age(admin, times, ends.found, topics)
     having = [name for name, type_ in (await admin.list_groups()).items() if type_ != SHARE]

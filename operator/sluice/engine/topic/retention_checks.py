@@ -18,7 +18,7 @@ from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.retention import KEEP, AppliedRetention
 from sluice.api.retention_status import RetentionWatch
-from sluice.engine.runtime.bulk import confirm_unchanged
+from sluice.engine.runtime.bulk import call_each, confirm_unchanged
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics
 from sluice.engine.runtime.reconciler import Context
@@ -26,10 +26,11 @@ from sluice.engine.runtime.steps import Reports, StepReport
 from sluice.engine.topic.archives import list_archives
 from sluice.engine.topic.audit import trimming_entry
 from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.undated_records import add_undated_records
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.admin.offsets import NEWEST
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
-from sluice.kafka.partition_ends import group_answers_by_topic, read_ends, read_offsets_by_age
+from sluice.kafka.partition_ends import group_answers_by_topic, read_ends, read_first_dated, read_offsets_by_age
+from sluice.kafka.time_lookup import NEWEST
 from sluice.plan.archive.ceilings import describe_broken_ceiling
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.hold.held_topics import FIND_HOLD, UNKNOWN_HOLD
@@ -226,13 +227,24 @@ class RetentionWatcher:
         }
         waiting = {place: at for backlog in backlogs.values() for place, at in backlog.waiting.items()}
         batches = group_answers_by_topic(await admin.each_batch_time(waiting, topics))
-        for name, error in (errors | batches.errors).items():
+        dated = await read_first_dated(admin, {name: topics[name] for name in backlogs})
+        errors |= batches.errors | dated.errors
+
+        async def complete(name: str) -> Backlog:
+            backlog = replace(backlogs[name], batches=batches.found.get(name, {}))
+            return await add_undated_records(admin, topics[name], backlog, dated.found.get(name, {}))
+
+        names, completed = [name for name in backlogs if name not in errors], {}
+        for name, result in zip(names, await call_each(names, complete), strict=True):
+            if isinstance(result, KafkaError):
+                errors[name] = result
+            elif isinstance(result, Exception):
+                raise result
+            else:
+                completed[name] = result
+        for name, error in errors.items():
             checks[name].fail(ConditionType.KEPT_UNTIL_CONSUMED, error)
-        return {
-            name: replace(backlog, batches=batches.found.get(name, {}))
-            for name, backlog in backlogs.items()
-            if name not in batches.errors
-        }
+        return completed
 
     async def _read_disks(self, admin: KafkaAdmin, cluster: Key, now: datetime) -> Sequence[LogDir]:
         self._folders = {key: known for key, known in self._folders.items() if now - known[0] < _DISKS_AGAIN}
@@ -290,11 +302,16 @@ async def _check_late_records(admin: KafkaAdmin, checks: _Checks, now: datetime)
     }
     ends = {name: check.ends for name, check in checks.items()}
     older = await read_offsets_by_age(admin, times, ends, _descriptions_of(checks))
+    dated = await read_first_dated(admin, {name: checks[name].described for name in older.found})
+    errors = older.errors | dated.errors
     for name, check in checks.items():
-        if name in older.errors:
-            check.fail(ConditionType.FLOOR_KEPT, older.errors[name])
+        if name in errors:
+            check.fail(ConditionType.FLOOR_KEPT, errors[name])
             continue
-        verdict, finding = assess_late_records(check.retention, check.last, check.ends, older.found.get(name, {}), now)
+        # Without any older timestamp before them, undated records aren't deleted early.
+        first_dated = dated.found.get(name, {})
+        late = {place: end for place, end in older.found.get(name, {}).items() if first_dated.get(place) != end}
+        verdict, finding = assess_late_records(check.retention, check.last, check.ends, late, now)
         check.verdicts[verdict.type] = verdict
         check.fields["late"] = finding
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from kafka.protocol.admin import DeleteRecordsRequest
@@ -23,15 +23,13 @@ from sluice.kafka.errors import (
     error_from_code,
 )
 from sluice.kafka.records.leader_epochs import EpochEnd
+from sluice.kafka.time_lookup import EARLIEST, look_up_times
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition, partitions_by_topic
 
 if TYPE_CHECKING:
-    from sluice.plan.group.lag import BatchTime, PartitionEnds
+    from sluice.plan.group.lag import BatchTime
 
-EARLIEST: Final = -2
 LATEST: Final = -1
-NEWEST: Final = -3
-"""The record with the latest timestamp (Kafka 3.0)."""
 ANY_REPLICA: Final = -2
 """Kafka's "debugging" replica id. With it, followers answer too, and the latest offset is the end of the log."""
 READ_UNCOMMITTED: Final = 0
@@ -73,17 +71,9 @@ class OffsetAdmin(TopicAdmin):
     async def offsets_for_times(
         self, times_ms: Mapping[TopicPartition, int], topics: Topics | None = None
     ) -> dict[TopicPartition, OffsetAndTime]:
-        """First record at or after a time (Unix milliseconds); offset None where every record is earlier.
-
-        Kafka searches one segment, the first that has or had such a record. If only deleted ones (DeleteRecords) were
-        that late there, it says that there is none, whatever follows. Then the answer is the first offset that is left.
-        """
-        answers = await self._list_offsets(times_ms, READ_UNCOMMITTED, topics)
-        none = [place for place, answer in answers.items() if answer.offset is None]
-        newest = await self._list_offsets(dict.fromkeys(none, NEWEST), READ_UNCOMMITTED, topics)
-        late = [p for p, last in newest.items() if last.timestamp_ms is not None and last.timestamp_ms >= times_ms[p]]
-        firsts = await self.earliest_offsets(late, topics) if late else {}
-        return answers | {place: OffsetAndTime(offset, None) for place, offset in firsts.items()}
+        """The offset before which no record is dated at or after a time (Unix milliseconds); None if no record is."""
+        lookups = (await look_up_times(partial(self.each_offset, topics=topics), times_ms)).all()
+        return {place: OffsetAndTime(lookup.offset, lookup.timestamp_ms) for place, lookup in lookups.items()}
 
     async def each_earliest_offset(
         self, partitions: Sequence[TopicPartition], topics: Topics | None = None
@@ -348,24 +338,6 @@ class OffsetAdmin(TopicAdmin):
 
         await asyncio.gather(*(ask(leader, places) for leader, places in group_by_leader(leaders.found).items()))
         return answers
-
-    async def each_end_of_older(
-        self, times_ms: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, PartitionEnds], topics: Topics
-    ) -> ResultsByKey[TopicPartition, int]:
-        """The offset in each partition before which every record is older than a time.
-
-        It is never too late, and may be too early: commit markers count as records, and where Kafka can't tell the
-        times it is the start. ``ends`` have to be read before, so that records written meanwhile are behind them.
-        """
-        first = await self.each_offset({place: max(0, time) for place, time in times_ms.items()}, topics=topics)
-        none = [place for place, answer in first.found.items() if answer.offset is None]
-        newest = await self.each_offset(dict.fromkeys(none, NEWEST), topics=topics)
-        offsets = {place: answer.offset for place, answer in first.found.items() if answer.offset is not None}
-        for place, answer in newest.found.items():
-            all_older = answer.timestamp_ms is not None and answer.timestamp_ms < times_ms[place]
-            offsets[place] = ends[place].end if all_older else ends[place].start
-        within = {place: max(ends[place].start, min(offset, ends[place].end)) for place, offset in offsets.items()}
-        return ResultsByKey(within, first.errors | newest.errors)
 
     async def trim(self, before: Mapping[TopicPartition, int], topics: Topics) -> dict[TopicPartition, KafkaError]:
         """Delete the records before an offset of each partition; returns what failed."""

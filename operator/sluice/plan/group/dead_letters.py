@@ -16,6 +16,7 @@ from sluice.api.replay_range import From
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.api.retention_status import Finding
 from sluice.plan.group.lag import BatchTime, Lag, PartitionEnds
+from sluice.plan.offset_at_time import is_dated
 from sluice.plan.record_redaction import strip_record_text
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.tenant.used_names import NameKind, UsedName
@@ -125,7 +126,9 @@ def measure_waiting(ends: PartitionEnds, batch: BatchTime | None, now: float) ->
     start = ends.start if batch is None else batch.last + 1 if batch.control else max(ends.start, batch.first)
     if start >= ends.end:
         return Lag(0, 0.0)
-    return Lag(ends.end - start, None if batch is None or batch.control else max(0.0, now - batch.timestamp_ms / 1000))
+    if batch is None or batch.control or not is_dated(batch.timestamp_ms):
+        return Lag(ends.end - start, None)
+    return Lag(ends.end - start, max(0.0, now - batch.timestamp_ms / 1000))
 
 
 class EndsAtTime(NamedTuple):
@@ -152,11 +155,13 @@ class WaitingLetters:
         records: their number, in offsets.
         seconds: age of the oldest; None if that isn't known.
         last_hour: those of them that arrived in the last hour, at least.
+        is_undated: whether the first one in a partition has no timestamp.
     """
 
     records: int
     seconds: float | None
     last_hour: int
+    is_undated: bool = False
 
 
 def exceeded_limits(limits: DeadLetters, waiting: WaitingLetters) -> dict[str, str]:

@@ -20,6 +20,7 @@ from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.notices import stored_notices
 from sluice.plan.kafka_types import LogDir, TopicPartition
+from sluice.plan.offset_at_time import DeletionLimit, is_dated
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import FIRST_TIME, format_time
 from sluice.plan.topic.retention_checks import RetentionVerdict, offsets_by_partition, update_finding
@@ -78,12 +79,13 @@ class Backlog:
     Attributes:
         keep: the retention time of its class.
         ends: first and end offsets of all its partitions.
-        older: offsets before which all records are older than ``keep``.
+        older: offsets before which all dated records are older than ``keep``.
         committed: offsets of the groups, also in other topics.
         replays: positions of the replays that copy from it.
         disks: the fullest disk of each partition, as far as that is known.
         batches: the first batch with records at each of the `waiting` positions.
         moved: groups that Sluice has moved up to a partition's start since the last check.
+        limits: offsets at which a deletion has to stop, by the timestamps that Sluice has read.
     """
 
     rule: UntilConsumedBy
@@ -95,6 +97,7 @@ class Backlog:
     disks: Mapping[TopicPartition, DiskUsage] = field(default_factory=dict)
     batches: Mapping[TopicPartition, BatchTime] = field(default_factory=dict)
     moved: Collection[str] = ()
+    limits: Mapping[TopicPartition, DeletionLimit] = field(default_factory=dict)
 
     @cached_property
     def groups(self) -> Readers:
@@ -138,6 +141,8 @@ def plan_trim(backlog: Backlog) -> dict[TopicPartition, int]:
         replays = [positions[place] for positions in backlog.replays.values() if place in positions]
         for_disk = backlog.is_full(place) and min([backlog.needed(place), *replays]) < older
         offset = older if for_disk else min(older, backlog.slowest(place), *replays)
+        if place in backlog.limits:
+            offset = min(offset, backlog.limits[place].offset)
         if offset > backlog.ends[place].start:
             before[place] = offset
     return before
@@ -163,6 +168,7 @@ def assess_backlog(
     needed = {place: max(backlog.needed(place), deleted.get(place, 0)) for place in sorted(backlog.ends)}
     kept = {place: older for place, older in backlog.older.items() if needed[place] < older}
     times = [backlog.batches[place].timestamp_ms for place in kept if place in backlog.batches]
+    times = list(filter(is_dated, times))
     due_ms = min(min(times) + backlog.rule.cap_ms(backlog.keep), _LATEST_MS) if times else None
     due_at = None if due_ms is None else FIRST_TIME + timedelta(seconds=due_ms // 1000)
     records, why = _find_lost(backlog, deleted, last, now)
@@ -245,6 +251,13 @@ def _list_warnings(backlog: Backlog) -> Iterable[str]:
         yield (
             f"All records count as unconsumed, because {name_items('group', absent, 'have')} no committed offset in "
             "this topic. If a name is wrong, correct untilConsumedBy.groups"
+        )
+    if undated := [str(place.partition) for place, limit in sorted(backlog.limits.items()) if limit.is_undated]:
+        yield (
+            f"In {name_items('partition', undated)}, records have no timestamp, so Sluice can't tell their age. It"
+            " deletes neither them nor later records, even on a full disk. Kafka deletes them, consumed or not, after"
+            f" {backlog.keep} plus {backlog.rule.at_most}. Have the producers set timestamps, or set"
+            " message.timestamp.type: LogAppendTime on the topic"
         )
     if backlog.rule.while_disk_below is not None and backlog.ends.keys() - backlog.disks.keys():
         yield "Brokers don't tell Sluice how full their disks are, so whileDiskBelow has no effect"

@@ -65,6 +65,9 @@ class EventClock:
 
     def early(self, timestamp: int, rhythm: Rhythm, now: float) -> bool:
         """Whether it is too early for records, the latest of which has ``timestamp``."""
+        if timestamp < 0:  # records without a timestamp are due at once, and don't set the clock to 1970
+            self.due_at = 0.0
+            return False
         shown = self._show(timestamp, rhythm, now)
         wait = (timestamp - shown) / 1000 / rhythm.factor
         if rhythm.longest_gap is not None and wait > rhythm.longest_gap:

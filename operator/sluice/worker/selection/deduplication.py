@@ -27,6 +27,8 @@ from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.value_versions import apply_each, compile_versions, parse_json
 
 _MOST_DIGITS: Final = 18
+_UNKNOWN_AGE: Final = np.iinfo(np.int64).max
+"""A target's record without a timestamp may be the newest of its key, so no copied record may replace it."""
 Identity = Callable[[RecordColumns, Mask], tuple[Ints, Ints]]
 """Returns the indexes of the masked records that have an id, and the ids' hashes. Raises `CorruptBatchError`."""
 _EXACT: Final = 2**53
@@ -92,7 +94,8 @@ class Deduplicator:
         """Remember keys, ids or source offsets of the target's records ``there``. Raises as `EntryBudget.take`."""
         if self._newest is not None:
             keyed, hashes = _keys(columns, self._matcher.by_key(columns, there))  # no other key can be superseded
-            self._newest.add(hashes, columns.timestamps[keyed])
+            times = columns.timestamps[keyed]
+            self._newest.add(hashes, np.where(times < 0, _UNKNOWN_AGE, times))
         if self._identity is not None:
             _, hashes = self._identity(columns, there)
             self._ids.add(hashes, np.zeros(len(hashes), np.int64))

@@ -9,7 +9,7 @@ from sluice.api.objects import Key
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.kafka_types import TopicPartition
-from tests.simulation.kafka import NewRecord
+from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.unit.engine.world import CLUSTER, World
 
 DAY: Final = 86_400_000
@@ -46,6 +46,12 @@ def write_records(world: World, *ages_in_days: float) -> None:
     """Append a record of each age, in a batch of 1 KiB."""
     for age in ages_in_days:
         world.kafka.produce("orders", 0, NewRecord("k", _KIBIBYTE, (), world.kafka.now_ms() - age * DAY))
+
+
+def write_undated(world: World, count: int) -> None:
+    """Append records without a timestamp, each in a batch of 1 KiB."""
+    for _ in range(count):
+        world.kafka.produce("orders", 0, NewRecord("k", _KIBIBYTE, (), NO_TIMESTAMP))
 
 
 def commit(world: World, **offsets: int) -> None:

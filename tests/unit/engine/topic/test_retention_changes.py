@@ -25,6 +25,7 @@ from tests.unit.engine.topic.retention import (
     reconcile_later,
     set_classes,
     write_records,
+    write_undated,
 )
 from tests.unit.engine.world import CLUSTER, World
 
@@ -234,6 +235,14 @@ async def test_a_backfill_that_breaks_the_floor_is_reported_for_a_day() -> None:
     [told] = world.find_events("LateRecords")
     assert told.startswith("up to 2 records were written with old timestamps")
     await reconcile_later(world, 1)
+    assert world.condition(KEY, "FloorKept") == ("True", "Kept")
+
+
+async def test_records_without_a_timestamp_are_no_backfill() -> None:
+    world = await accepting()
+    write_undated(world, 2)
+    write_records(world, 0)
+    await reconcile_later(world)
     assert world.condition(KEY, "FloorKept") == ("True", "Kept")
 
 

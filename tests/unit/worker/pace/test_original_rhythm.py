@@ -39,6 +39,10 @@ def times(gaps: list[int]) -> list[int]:
     return found
 
 
+def test_records_without_a_timestamp_wait_for_nothing_and_delay_nothing() -> None:
+    assert play(EventClock(), [-1, T, -1, T + 2000], Rhythm(), 50.0) == pytest.approx([50, 50, 50, 52])
+
+
 @given(gaps=GAPS, factor=st.floats(0.1, 1000))
 def test_gaps_are_those_of_the_timestamps_divided_by_the_factor(gaps: list[int], factor: float) -> None:
     found = times(gaps)

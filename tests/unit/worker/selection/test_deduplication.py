@@ -29,7 +29,7 @@ ids = st.lists(st.tuples(st.just("id"), st.none() | st.sampled_from([b"", b"1", 
 WITH_IDS = {b'{"id": 1}': 1, b'{"n": 2, "id": 1.0}': 1, b'{"id": "1"}': "1", b'{"id": null}': None}
 values = st.none() | st.sampled_from([b"1", b"-1", b"5", b"not JSON", *WITH_IDS])
 SCHEMA = Schema("JSONSchema", '{"type": "integer", "minimum": 0}')
-rows = st.lists(st.tuples(keys, values, ids | st.just([("h", b"x")]), st.integers(0, 20)), min_size=1, max_size=8)
+rows = st.lists(st.tuples(keys, values, ids | st.just([("h", b"x")]), st.integers(-1, 20)), min_size=1, max_size=8)
 logs = st.lists(st.builds(Laid, rows, st.sampled_from(CODECS)), min_size=1, max_size=6)
 asked_rules = st.builds(
     RecordRules,
@@ -148,8 +148,9 @@ class DeduplicationCase:
         present = before - len(chosen)
         before = len(chosen)
         if rules.skip_superseded:
-            newest = {row[0]: max(r[3] for r in there if r[0] == row[0]) for row in there if row[0] is not None}
-            chosen = [(o, row) for o, row in chosen if row[0] is None or newest.get(row[0], -1) < row[3]]
+            times = [(row[0], row[3] if row[3] >= 0 else 99) for row in there]  # an undated record may be the newest
+            newest = {key: max(time for other, time in times if other == key) for key, _ in times}
+            chosen = [(o, row) for o, row in chosen if row[0] is None or newest.get(row[0], -2) < row[3]]
         superseded, before = before - len(chosen), len(chosen)
         if rules.values is not None:
             chosen = [(o, row) for o, row in chosen if row[1] in (None, b"1", b"5")]
