@@ -16,6 +16,8 @@ from sluice.engine.replay import cleanup, control, outcomes, starting
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.cluster_stops import ClusterStop, RefusedNamespaces, stop_if_read_only
 from sluice.engine.replay.clusters import connect_kafkas, worker_clusters
+from sluice.engine.replay.deleted_targets import find_deleted_target
+from sluice.engine.replay.identity import objects_of
 from sluice.engine.replay.rewind.steps import (
     RewindSteps,
     approve_rewind,
@@ -31,6 +33,7 @@ from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import find_tenant_error
+from sluice.engine.workers.jobs import delete_worker_job
 from sluice.journal.ledger import Ledger
 from sluice.kafka.errors import KafkaUnreachableError, name_cluster_in_errors
 from sluice.plan.replay.planning.target import is_cross_cluster
@@ -57,10 +60,17 @@ class ReplayJobReconciler:
         run = (running.prepare_workers, *self._watch[Wanted.RUN])
         self._steps: Mapping[ReplayAction, Sequence[ReplayJobStep[ReplayPass]]] = {
             ReplayAction.PLAN: (starting.ReplayPlanner().plan,),
-            ReplayAction.BEGIN: (starting.refuse_out_of_order, starting.approve, starting.recheck, *run),
+            ReplayAction.BEGIN: (
+                starting.refuse_out_of_order,
+                self._wait_for_deleted_target,
+                starting.approve,
+                starting.recheck,
+                *run,
+            ),
             ReplayAction.CONTINUE: (
                 starting.refuse_out_of_order,
                 outcomes.complete_if_copied,
+                self._wait_for_deleted_target,
                 starting.approve_takeover,
                 starting.recheck_takeover,
                 *run,
@@ -141,7 +151,10 @@ class ReplayJobReconciler:
         context = self._context
         kafkas = await connect_kafkas(context, job)
         ledger = Ledger(kafkas.target, context.fence)
-        if (running := self._running.find(job)) is not None:
+        running = self._running.find(job)
+        if running is not None and not (
+            running.wish is Wanted.RUN and find_deleted_target(context, job, running.entry.plan)
+        ):
             return await self._run(job, self._watch[running.wish], ReplayPass(context, kafkas, ledger, running.entry))
         await ReplayAudit(context).record_requests(job)
         state, current = await starting.read_entry(context, job, kafkas, ledger)
@@ -191,6 +204,14 @@ class ReplayJobReconciler:
             return job, None
         self._running.forget(job.key)
         return job, await self._store_stop(job, stop)
+
+    async def _wait_for_deleted_target(self, job: ReplayJob, current: ReplayPass) -> None:
+        """Step: stop the workers, and raise `WaitingError`, if a topic that they write to is in its deletion window."""
+        if (error := find_deleted_target(self._context, job, current.entry.plan)) is not None:
+            self._running.forget(job.key)
+            if job.status.phase is ReplayPhase.RUNNING:
+                await delete_worker_job(self._context.kube, objects_of(job))
+            raise await self._store_stop(job, ClusterStop(error))
 
     async def _store_stop(self, job: ReplayJob, stop: ClusterStop) -> WaitingError | UserError:
         if stop.is_complete and job.status.phase is ReplayPhase.RUNNING:

@@ -47,6 +47,21 @@ def describe_open_window(window: DeletedTopic, until: datetime, unstopped: str) 
     )
 
 
+def describe_waiting_replay(window: DeletedTopic, *, has_begun: bool) -> str:
+    """The message for a replay that writes to the window's topic."""
+    message = (
+        f"topic {window.spec.topic_name} is in its deletion window, so this replay can't write there. It"
+        f" {'continues' if has_begun else 'begins'} when the topic is restored ({restore_command(window)})."
+        " If the topic is meant to go, cancel the replay"
+    )
+    if has_begun:
+        message += (
+            ". Its workers are stopped. Kafka keeps their positions for a limited time (offsets.retention.minutes: by"
+            " default 90 days in clusters that Sluice runs, and 7 days elsewhere)"
+        )
+    return message
+
+
 def describe_restarted_window(window: DeletedTopic, why: str) -> str:
     """The message for a deletion window whose countdown starts again."""
     return (
