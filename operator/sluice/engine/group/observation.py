@@ -15,6 +15,7 @@ from sluice.engine.group.position_checks import check_positions
 from sluice.engine.group.scan import GroupScan, ObservedGroup
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.start_positions import GroupStarts
+from sluice.engine.group.window_offsets import WindowOffsets
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
@@ -63,10 +64,12 @@ class GroupScanner:
     def __init__(self, context: Context, protection: OffsetProtection) -> None:
         self._context = context
         self._protection = protection
+        self._window_offsets = WindowOffsets(context)
         self._memories: dict[Key, _ClusterScanState] = {}
 
     def forget(self, key: Key) -> None:
         """Drop the cached state of a group that is no longer scanned."""
+        self._window_offsets.forget(key)
         for cluster, memory in list(self._memories.items()):
             memory.assigned_at.pop(key, None)
             if (last := memory.last_scans.pop(key, None)) is not None:
@@ -88,6 +91,8 @@ class GroupScanner:
         committed = await offsets.read(admin, groups)
         regular = await _read_surroundings(admin, memory, groups, committed.found, now.timestamp())
         errors = _find_errors(groups, known, committed)
+        readable = [group for group in groups if group.key not in errors]
+        errors |= await self._window_offsets.restore(cluster, admin, readable, known, committed.found)
         starts = GroupStarts(self._context, admin, cluster, cluster_id, known.topics)
         unstarted = _find_unstarted([group for group in groups if group.key not in errors], known, committed.found)
         history = {group.key: read_started_topics(group, cluster, cluster_id, known.topics) for group in unstarted}

@@ -7,29 +7,23 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from sluice.api.objects import Cluster, DeletedTopic
-from sluice.api.reasons import Reason
-from sluice.engine.group.at_most_once import find_unrepeatable_partitions
-from sluice.engine.runtime.errors import UserError
+from sluice.engine.group.saved_offsets import SavedOffsets
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.internal_topic import protect_internal_topics
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
-from sluice.journal.rewind_ledger import snapshot_name, snapshot_record, snapshots_from
+from sluice.journal.rewind_ledger import snapshot_record
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.feature_support import find_support_error
-from sluice.plan.group.at_most_once import describe_start_at_end
-from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.group.snapshot import Positions
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.required_kafka_requests import OWN_TOPICS
 from sluice.plan.times import format_time
 from sluice.plan.window.group_offsets import (
-    describe_refused_offsets,
     expired_offsets,
     newer_snapshots,
     recent_snapshots,
-    snapshot_prefix,
 )
 
 _UNDOINGS: Final = (AuditFact.TOPIC_RESTORED, AuditFact.WINDOW_CANCELLED)
@@ -45,9 +39,7 @@ class WindowJournal:
         self._unprotected = cluster.spec.external is None
         self._ledger = Ledger(admin, context.fence)
         self._reading = asyncio.Lock()
-        self._values: Mapping[str, str] = {}
-        self._read_for: set[str] = set()
-        """Names of the windows whose snapshots ``_values`` has."""
+        self._saved = SavedOffsets(context, cluster, admin)
         self._committed: Mapping[str, Positions] | None = None
         self._undoings: list[dict[str, Any]] | None = None
 
@@ -90,7 +82,7 @@ class WindowJournal:
         """
         if await self._is_unrecordable(window):
             return 0, []
-        saved = recent_snapshots(window, await self._read_snapshots(window))
+        saved = recent_snapshots(window, await self._saved.read(window))
         committed = await self._read_group_offsets()
         newer = newer_snapshots(window, saved, committed, format_time(self._context.clock()))
         for snapshot in newer.values():
@@ -99,34 +91,12 @@ class WindowJournal:
         snapshots, missed = {**saved, **newer}, []
         for group, snapshot in sorted(snapshots.items()):
             if expired_offsets(snapshot, committed.get(group, {})):
-                try:
-                    # By name: the group may have committed since, or Kafka may have left it out for lack of a right.
-                    present = (await self._admin.each_group_offsets({group: None})).all()[group]
-                    if lost := expired_offsets(snapshot, present):
-                        missed += await self._commit_again(window, snapshot, lost)
-                except UserError as error:
-                    missed.append(error.message)
-                except KafkaRefusedError as error:
-                    why = "the group has members" if error.code == "UNKNOWN_MEMBER_ID" else error.message
-                    missed.append(describe_refused_offsets(snapshot, why))
+                missed += await self._saved.restore(window, snapshot)
         return len(snapshots), missed
-
-    async def _commit_again(self, window: DeletedTopic, snapshot: Snapshot, lost: Positions) -> list[str]:
-        """Commit the saved offsets, or the ends if the topic forbids repeats. Returns the warning about that."""
-        context, group = self._context, snapshot.group
-        if not (to_end := find_unrepeatable_partitions(context, self._cluster, group, lost, snapshot.name)):
-            await self._admin.alter_group_offsets(group, lost)
-            return []
-        ends = await self._admin.latest_offsets(to_end)
-        warnings = [] if ends == lost else [describe_start_at_end(group, to_end, None)]
-        for warning in warnings:
-            context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
-        await self._admin.alter_group_offsets(group, ends)
-        return warnings
 
     async def forget_offsets(self, window: DeletedTopic) -> None:
         """Remove the saved group offsets of a topic that is gone. Raises as `keep_offsets`."""
-        for snapshot in (await self._read_snapshots(window)).values():
+        for snapshot in (await self._saved.read(window)).values():
             key, _ = snapshot_record(window.spec.former.namespace, snapshot)
             await self._ledger.put(key, "")
 
@@ -138,17 +108,6 @@ class WindowJournal:
         if self._unprotected:
             await protect_internal_topics(self._admin, [LEDGER])
             self._unprotected = False
-
-    async def _read_snapshots(self, window: DeletedTopic) -> dict[str, Snapshot]:
-        async with self._reading:
-            if window.name not in self._read_for:
-                names = {window.name, *(key.name for key in self._context.index.keys(window.key.kind))}
-                prefixes = tuple(names)
-                self._values = await self._ledger.values(lambda key, _: snapshot_name(key).startswith(prefixes))
-                self._read_for = names
-        spec = window.spec
-        snapshots = snapshots_from(self._values, spec.former.namespace, snapshot_prefix(window))
-        return {saved.group: saved for saved in snapshots if saved.topic_ids == {spec.topic_name: spec.topic_id}}
 
     async def _read_group_offsets(self) -> Mapping[str, Positions]:
         """Offsets of all groups that Sluice may see. Share groups have none that expire."""

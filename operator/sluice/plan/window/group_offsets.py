@@ -9,6 +9,7 @@ from typing import Final
 
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import DeletedTopic, Topic
+from sluice.api.replay_rewind import RESERVED_GROUPS
 from sluice.api.topic import DeletionPolicy
 from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.times import format_time
@@ -34,7 +35,7 @@ def newer_snapshots(
     for group, positions in committed.items():
         before = saved[group].positions if group in saved else {}
         now = {**before, **{place: offset for place, offset in positions.items() if place.topic == name}}
-        if now != before:
+        if now != before and _is_of_applications(group):
             newer[group] = Snapshot(_name(window.name, group), group, at, {name: window.spec.topic_id}, now)
     return newer
 
@@ -70,9 +71,17 @@ def last_snapshots(
 
 
 def recent_snapshots(window: DeletedTopic, saved: Mapping[str, Snapshot]) -> dict[str, Snapshot]:
-    """The saved snapshots, without those of groups that were deleted long before the Topic and stay deleted."""
+    """The saved snapshots, without those of groups that were deleted long before the Topic and stay deleted.
+
+    Releases up to 0.3.0 also saved Sluice's own groups, which are left out too.
+    """
     since = format_time(window.spec.deleted_at - _SAME_ACCIDENT)
-    return {group: snapshot for group, snapshot in saved.items() if snapshot.taken_at >= since}
+    return {group: one for group, one in saved.items() if one.taken_at >= since and _is_of_applications(group)}
+
+
+def _is_of_applications(group: str) -> bool:
+    """Sluice's own groups have replays' positions. These are exact or lost, so nobody else may commit them."""
+    return not group.startswith(RESERVED_GROUPS)
 
 
 def _name(window: str, group: str) -> str:

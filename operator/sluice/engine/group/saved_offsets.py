@@ -1,0 +1,71 @@
+"""The offsets that deletion windows have saved in the ledger: reading them, and committing them again."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+
+from sluice.api.objects import Cluster, DeletedTopic
+from sluice.api.reasons import Reason
+from sluice.engine.group.at_most_once import find_unrepeatable_partitions
+from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.ledger import Ledger
+from sluice.journal.rewind_ledger import snapshot_name, snapshots_from
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.at_most_once import describe_start_at_end
+from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.window.group_offsets import describe_refused_offsets, expired_offsets, snapshot_prefix
+
+
+class SavedOffsets:
+    """The saved offsets of one cluster's windows. The ledger is read once, so an instance serves one scan."""
+
+    def __init__(self, context: Context, cluster: Cluster, admin: KafkaAdmin) -> None:
+        self._context = context
+        self._cluster = cluster
+        self._admin = admin
+        self._ledger = Ledger(admin, context.fence)
+        self._reading = asyncio.Lock()
+        self._values: Mapping[str, str] = {}
+        self._read_for: set[str] = set()
+        """Names of the windows whose snapshots ``_values`` has."""
+
+    async def read(self, window: DeletedTopic) -> dict[str, Snapshot]:
+        """The snapshots that a window has saved, by group."""
+        async with self._reading:
+            if window.name not in self._read_for:
+                names = {window.name, *(key.name for key in self._context.index.keys(window.key.kind))}
+                prefixes = tuple(names)
+                self._values = await self._ledger.values(lambda key, _: snapshot_name(key).startswith(prefixes))
+                self._read_for = names
+        spec = window.spec
+        snapshots = snapshots_from(self._values, spec.former.namespace, snapshot_prefix(window))
+        return {saved.group: saved for saved in snapshots if saved.topic_ids == {spec.topic_name: spec.topic_id}}
+
+    async def restore(self, window: DeletedTopic, snapshot: Snapshot) -> list[str]:
+        """Commit a snapshot's offsets that its group lacks. Returns a sentence if the group doesn't get them back."""
+        try:
+            # By name: the group may have committed since, or Kafka may have left it out for lack of a right.
+            present = (await self._admin.each_group_offsets({snapshot.group: None})).all()[snapshot.group]
+            lost = expired_offsets(snapshot, present)
+            return await self._commit_again(window, snapshot, lost) if lost else []
+        except UserError as error:
+            return [error.message]
+        except KafkaRefusedError as error:
+            why = "the group has members" if error.code == "UNKNOWN_MEMBER_ID" else error.message
+            return [describe_refused_offsets(snapshot, why)]
+
+    async def _commit_again(self, window: DeletedTopic, snapshot: Snapshot, lost: Positions) -> list[str]:
+        """Commit the saved offsets, or the ends if the topic forbids repeats. Returns the warning about that."""
+        context, group = self._context, snapshot.group
+        if not (to_end := find_unrepeatable_partitions(context, self._cluster, group, lost, snapshot.name)):
+            await self._admin.alter_group_offsets(group, lost)
+            return []
+        ends = await self._admin.latest_offsets(to_end)
+        warnings = [] if ends == lost else [describe_start_at_end(group, to_end, None)]
+        for warning in warnings:
+            context.events.publish(window, "Warning", Reason.OFFSETS_LOST, warning)
+        await self._admin.alter_group_offsets(group, ends)
+        return warnings
