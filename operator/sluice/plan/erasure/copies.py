@@ -76,14 +76,20 @@ def trace_copies(
     feeding = {(id(replay), source) for replay, source, target, _ in routes if target == start}
     for replay, source, target, why in routes:
         feeds = (id(replay), source) in feeding
-        if feeds and source not in reached and replay.begun:
+        if feeds and source not in reached and replay.copying:
             if target == start:
-                places[_label(source, start), f"it is a source of {start.topic}, through ReplayJob {replay.job}"] = None
+                places[_label(source, start), _describe_source(replay, start)] = None
             else:  # its dead letters, or the target of a replay whose dead letters these are
                 places[_label(target, start), why] = None
         if feeds or source in reached:
             places |= dict.fromkeys(_places_in_sluice(replay, key))
     return [Copy(where=where, why=why) for where, why in places]
+
+
+def _describe_source(replay: CopyingReplay, topic: ClusterTopic) -> str:
+    if replay.begun:
+        return f"it is a source of {topic.topic}, through ReplayJob {replay.job}"
+    return f"ReplayJob {replay.job} is about to copy its records to {topic.topic}"
 
 
 def list_stray_copies(topic: str, disks: Mapping[int, Sequence[StrayFolder] | None]) -> list[Copy]:
