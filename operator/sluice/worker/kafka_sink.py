@@ -74,7 +74,8 @@ _REASONS: Final[dict[int, tuple[str, str]]] = {
     32: (
         "a timestamp is outside what the target allows",
         "Raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the target (before Kafka 3.6: "
-        f"message.timestamp.difference.max.ms). {_AGAIN}",
+        "message.timestamp.difference.max.ms). If the target's retention class has atLeast, set lateRecords: Accept in"
+        f" the class instead. {_AGAIN}",
     ),
     _INVALID_RECORD: (
         "a record is invalid there; if the target is compacted, each record needs a key",
