@@ -23,6 +23,7 @@ from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.retention_episodes import RetentionEpisodes
 from tests.simulation.subjects.service import ServiceFaults
+from tests.simulation.subjects.shared import SHARED
 from tests.simulation.subjects.tokens import Tokens
 from tests.simulation.subjects.topics import Topics
 from tests.simulation.subjects.traces import Traces
@@ -59,9 +60,10 @@ THEMES = {
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
+    "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
     "production": PRODUCTION,
 }
-LENGTHS = {"lifetimes": 5, "production": 8}
+LENGTHS = {"shared": 10, "lifetimes": 5, "production": 8}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.
