@@ -15,7 +15,15 @@ from sluice.kafka.records.zero_copy import Pipes
 from sluice.kafka.wire.brokers import BrokerConnections, as_session_errors, raise_session_error
 from sluice.kafka.wire.connection import Connection
 from sluice.kafka.wire.fetch_produce import FetchedPartition, FetchLayout, WantedPartition
-from sluice.kafka.wire.reading import EARLIEST, LATEST, OFFSET_OUT_OF_RANGE, fetch_partitions, first_time, offset_at
+from sluice.kafka.wire.reading import (
+    EARLIEST,
+    LATEST,
+    OFFSET_OUT_OF_RANGE,
+    fetch_partitions,
+    first_time,
+    offset_at,
+    offsets_for_time,
+)
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.worker.errors import RangeLostError
 from sluice.worker.source import FetchedBatches, MissingOffsets, WantedBatches
@@ -92,7 +100,9 @@ class KafkaSource:
 
     async def first_offset(self, place: TopicPartition, from_ms: int | None = None) -> int | None:
         with as_session_errors():
-            return await offset_at(self._cluster, place, EARLIEST if from_ms is None else from_ms)
+            if from_ms is None:
+                return await offset_at(self._cluster, place, EARLIEST)
+            return (await offsets_for_time(self._cluster, [place], from_ms)).get(place)
 
     async def end_offset(self, place: TopicPartition) -> int:
         with as_session_errors():

@@ -80,7 +80,10 @@ class SearchableSource(BatchSource, Protocol):
         """The number of a topic's partitions."""
 
     async def first_offset(self, place: TopicPartition, from_ms: int | None = None) -> int | None:
-        """The offset at which a partition begins, or that of its first record from a time on; None if there is none."""
+        """The offset at which a partition begins, or one before which all records are older than a time.
+
+        None if no record is of that time or later.
+        """
 
     async def end_offset(self, place: TopicPartition) -> int:
         """The offset up to which a partition can be read now."""
