@@ -342,6 +342,24 @@ def test_offsets_are_found_by_time(kafka_log: KafkaLog) -> None:
     assert (ask(log, "first_time", partition=1), ask(log, "end_offset", partition=1)) == (None, 0)
 
 
+def test_a_deleted_record_of_a_later_time_hides_no_record_from_a_scan(kafka_log: KafkaLog) -> None:
+    """Kafka searches only the first segment that has had a record of that time."""
+    log = kafka_log
+    log.append([50, 1])
+    log.append([1000])  # it is more than segment.ms later, and begins a new segment
+    log.expire(before=1)
+    assert scan(log, ask(log, "first_offset", JANUARY_2013 + 40), 3) == [[(1, 1), (2, 1000)]]
+
+
+def test_a_dry_run_samples_no_batch_of_an_aborted_transaction(kafka_log: KafkaLog, broker: KafkaCluster) -> None:
+    log, place = kafka_log, TopicPartition(kafka_log.topic, 0)
+    for commit in (False, True):
+        log.begin([1])
+        log.end(commit=commit)
+    aborted, committed = on_kafka(broker, lambda admin: admin.committed_batches_at([(place, 0), (place, 2)]))
+    assert (aborted, bool(committed)) == (None, True)
+
+
 async def test_each_partition_is_in_one_group(log: KafkaLog) -> None:
     async with open_source(log) as source:
         places = [TopicPartition(log.topic, number) for number in range(PARTITIONS)]

@@ -195,6 +195,16 @@ class OffsetAdmin(TopicAdmin):
         """The batch at each offset, or the next one that exists, as it is in the log; None where there is none."""
         return await self.read_at(places, lambda _, data: data, topics=topics)
 
+    async def committed_batches_at(self, places: Sequence[tuple[TopicPartition, int]]) -> list[bytes | None]:
+        """As `batches_at`, but None also for a batch whose transaction was aborted or is still open."""
+        leaders = (await self._leaders([place for place, _ in places], None)).all()
+
+        async def ask(place: TopicPartition, offset: int) -> bytes | None:
+            async with self._fetching:
+                return await self._fetch_one(place, offset, leaders[place], 1, _REMOTE_WAIT_MS, READ_COMMITTED)
+
+        return list(await asyncio.gather(*(ask(*at) for at in places)))
+
     async def read_at(
         self,
         places: Sequence[tuple[TopicPartition, int]],
@@ -250,11 +260,18 @@ class OffsetAdmin(TopicAdmin):
         return _batch_time(await self._fetch_one(place, position, leader))
 
     async def _fetch_one(
-        self, place: TopicPartition, position: int, leader: int, size: int = 1, wait_ms: int = 0
+        self,
+        place: TopicPartition,
+        position: int,
+        leader: int,
+        size: int = 1,
+        wait_ms: int = 0,
+        isolation: int = READ_UNCOMMITTED,
     ) -> bytes | None:
         """The batch at a position, or the next one that exists; with a larger ``size`` also those behind it.
 
         A broker returns one whole batch for a request however large it is, so each partition is asked for by itself.
+        With `READ_COMMITTED`, the result is None if the first batch was aborted.
         """
         topic = FetchRequest.FetchTopic
         wanted = topic.FetchPartition(partition=place.partition, fetch_offset=position, partition_max_bytes=size)
@@ -262,7 +279,7 @@ class OffsetAdmin(TopicAdmin):
             max_wait_ms=wait_ms,
             min_bytes=1 if wait_ms else 0,
             max_bytes=size,
-            isolation_level=READ_UNCOMMITTED,
+            isolation_level=isolation,
             topics=[topic(topic=place.topic, partitions=[wanted])],
             max_version=TOPICS_BY_NAME,
         )
@@ -272,9 +289,10 @@ class OffsetAdmin(TopicAdmin):
             return None
         check_error_code(answered.error_code, f"record at {place}")
         if not answered.records and not wait_ms and position < answered.high_watermark:  # it is in tiered storage
-            return await self._fetch_one(place, position, leader, size, _REMOTE_WAIT_MS)
+            return await self._fetch_one(place, position, leader, size, _REMOTE_WAIT_MS, isolation)
         records: bytes | None = answered.records
-        return records
+        is_aborted = isolation == READ_COMMITTED and _is_aborted(records, answered.aborted_transactions or ())
+        return None if is_aborted else records
 
     async def fetch(self, request: FetchRequest, what: str, leader: int, attempts: int) -> Any:
         """The answer to a Fetch. A broker that throttles answers without partitions, which says nothing about them.
@@ -388,6 +406,16 @@ def _offset(partition: Any) -> OffsetAndTime:
 
 def _offsets(found: Mapping[TopicPartition, OffsetAndTime]) -> dict[TopicPartition, int]:
     return {place: answer.offset for place, answer in found.items() if answer.offset is not None}
+
+
+def _is_aborted(records: bytes | None, aborted: Iterable[Any]) -> bool:
+    """Whether the first batch of a Fetch response belongs to one of the response's aborted transactions."""
+    if not records or len(records) < DefaultRecordBatch.HEADER_STRUCT.size:
+        return False
+    batch = DefaultRecordBatch(bytes(records)[: DefaultRecordBatch.HEADER_STRUCT.size])
+    if batch.magic != MAGIC_2 or not batch.is_transactional:
+        return False
+    return any(one.producer_id == batch.producer_id and one.first_offset <= batch.base_offset for one in aborted)
 
 
 def _batch_time(records: bytes | None) -> BatchTime | None:

@@ -84,7 +84,7 @@ class ArchivedLog:
         times = {place: BatchTime(first, c.end - 1, c.min_ms, control=False) for place, (c, first) in chunks.items()}
         return times | await self._admin.batch_times(rest)
 
-    async def batches_at(self, places: Sequence[tuple[TopicPartition, int]]) -> list[bytes | None]:
+    async def committed_batches_at(self, places: Sequence[tuple[TopicPartition, int]]) -> list[bytes | None]:
         """The batch at each offset, or one that follows closely, without erased records; None where there is none."""
         return await run_concurrently(*(self._read_sample(*at) for at in places))
 
@@ -167,7 +167,7 @@ class ArchivedLog:
                     return None
         if place not in self._live:
             return None
-        return (await self._admin.batches_at([(place, self._find_live_offset(place, offset))]))[0]
+        return (await self._admin.committed_batches_at([(place, self._find_live_offset(place, offset))]))[0]
 
     async def _read_batches(self, chunk: Chunk, offset: int) -> list[RecordBatch]:
         async with self._reading:

@@ -85,7 +85,7 @@ async def estimate_dry_run(
     sample_at = [(TopicPartition(p.topic or first, p.partition), offset) for p, offset in chosen]
     try:
         with name_cluster_in_errors(kafkas.source_label):
-            batches = await (await open_source_log(context, kafkas, job, plan)).batches_at(sample_at)
+            batches = await (await open_source_log(context, kafkas, job, plan)).committed_batches_at(sample_at)
     except KafkaRefusedError as error:
         return None, f"there is no estimate, since records of the source can't be read: {error.message}. {_RETRY}"
     met = Counter((p, data) for (p, _), data in zip(chosen, batches, strict=True) if data)
@@ -103,7 +103,7 @@ async def estimate_dry_run(
         for (p, data), count in met.items()
     ]
     if not specimens:
-        why = "no records were found in the range: Kafka may have deleted them meanwhile"
+        why = "no records were found in the range: their transactions were aborted, or Kafka has deleted them meanwhile"
         return None, f"there is no estimate, since {why}. {_RETRY}"
     rules_by_topic = {topic: _build_trial_rules(job.spec, by) for topic, by in zip(sources, schemas, strict=True)}
     full = job.spec.validation is not None and job.spec.validation.samples is Samples.FULL
@@ -120,9 +120,12 @@ async def estimate_dry_run(
         logger.error("%s: some records of it can't be judged: %s", job.key, error)
         return None, f"there is no estimate, since the trial run on some of the records failed. {_FAILED}"
     samples = [SampleRecord.model_validate(sample) for sample in trial_result.samples]
-    return estimate_replay(
-        job.spec, plan.offsets, shard_count(plan), trial_result.batches, samples, trial_result.problem
-    ), None
+    # A sample without a batch stands for offsets that have no committed records.
+    offsets = round(plan.offsets * met.total() / len(chosen))
+    estimate = estimate_replay(
+        job.spec, offsets, shard_count(plan), trial_result.batches, samples, trial_result.problem
+    )
+    return estimate, None
 
 
 def _build_trial_rules(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
