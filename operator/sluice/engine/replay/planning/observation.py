@@ -218,6 +218,9 @@ async def _observe_partitions(
         oldest |= {place: batch.timestamp_ms for place, batch in batches.items()}
     too_early = [p for p, (since, _) in times.items() if since is not None and starts[p].offset is None]
     first = await admin.batch_times({p: earliest[p] for p in too_early if earliest[p] < stable[p]})
+    # In a compacted log, the first record may lie behind the first offset.
+    trimmed = [p for p, (since, _) in times.items() if since is not None and 0 < earliest[p] < (starts[p].offset or 0)]
+    first_dated = await admin.offsets_for_times(dict.fromkeys(trimmed, 0)) if trimmed else {}
     return {
         place.partition: SourcePartition(
             earliest=earliest[place],
@@ -227,6 +230,7 @@ async def _observe_partitions(
             tail=found_tails.get(place),
             oldest_ms=oldest.get(place),
             first_ms=first[place].timestamp_ms if place in first else None,
+            first_dated=first_dated[place].offset if place in first_dated else None,
             future=future[place].offset if place in future else None,
         )
         for place in wanted

@@ -211,6 +211,8 @@ def _describe_continuation(own: ReplayHashes, done: int, offsets: int, runs: Seq
     )
     if not done:
         text = "an earlier spec of this ReplayJob froze the range and copied none of it: this run copies that range"
+    if expired := sum(run.counts.expired for run in runs):
+        text += f"; the earlier spec skipped {format_count(expired, 'offset')} that the source's retention deleted"
     return f"{text}; {left_out}" if (left_out := _describe_left_out(own, runs)) else text
 
 

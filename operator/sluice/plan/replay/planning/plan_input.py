@@ -67,6 +67,8 @@ class SourcePartition:
         first_ms: the timestamp of the partition's first record; set only if no record is as late as the range.
         future: the offset of the first record whose timestamp is too far ahead for the target.
         redriven: the offset up to which other Redrives have read; set only if the range starts there.
+        first_dated: the offset of the first record with a timestamp; set only if earlier records were deleted, and
+            ``from_time`` is behind ``earliest``.
     """
 
     earliest: int
@@ -78,6 +80,7 @@ class SourcePartition:
     first_ms: int | None = None
     future: int | None = None
     redriven: int | None = None
+    first_dated: int | None = None
 
 
 @dataclass(frozen=True)

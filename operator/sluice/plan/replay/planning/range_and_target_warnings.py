@@ -56,7 +56,8 @@ _MANY: Final = 1_000_000
 def range_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, now: datetime) -> list[str]:
     """Warnings that the range is shorter than requested."""
     messages = []
-    starts = {n: start for n, bounds in asked.items() if (start := bounds.from_offset)}
+    # Waiting dead letters begin at 0 if no Redrive has read any: nobody has asked for that offset.
+    starts = {n: start for n, one in asked.items() if (start := one.from_offset) or (start == 0 and not one.waiting)}
     gone = [n for n, start in starts.items() if start < observed.partitions[n].earliest]
     if gone:
         least = min(starts[n] for n in gone)
@@ -86,8 +87,10 @@ def range_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, now: d
 
 
 def _begins_later(partition: SourcePartition) -> bool:
-    """Whether a partition's first records were deleted, and the first remaining one is already within the range."""
-    return 0 < partition.earliest == partition.from_time
+    """Whether a partition's first records were deleted, and no remaining one shows that they were before the range."""
+    if partition.from_time is None:
+        return 0 < partition.earliest == partition.stable
+    return partition.earliest > 0 and partition.from_time in (partition.earliest, partition.first_dated)
 
 
 def describe_curtailed_range(plan: ReplayPlan) -> str | None:

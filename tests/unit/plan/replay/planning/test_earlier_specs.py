@@ -314,6 +314,13 @@ def test_what_was_left_out_before_is_told_if_it_stays_left_out() -> None:
     assert told in refusal(applied(spec(), plan((0, 100)), done))
 
 
+def test_a_continued_plan_names_the_expired_offsets_that_the_earlier_spec_skipped() -> None:
+    before = earlier(spec(validation={"onInvalid": "Fail"}), plan((0, 100)), 60, counts=Counts(expired=5))
+    found = applied(spec(), plan((0, 100)), before)
+    assert found.plan is not None
+    assert "the earlier spec skipped 5 offsets that the source's retention deleted" in found.plan.warnings[0]
+
+
 def test_what_was_copied_as_a_whole_is_done_and_not_wrong() -> None:
     found = applied(spec(), plan((0, 100)), earlier(spec(validation={}), plan((0, 100))))
     assert isinstance(found, AlreadyCopied)
