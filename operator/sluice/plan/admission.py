@@ -127,7 +127,8 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         internal = redrive.explain_internal_source(spec) if old_body is None and ranges else None
         is_new = old_body is None or old_body.get("spec", {}).get("select") != body["spec"].get("select")
         invalid = selection.explain_bad_selection(spec, is_new=is_new) or conversion.explain_invalid_migration(spec)
-        checks = (internal, invalid, *map(range.describe_inverted_range, ranges))
+        inverted = range.describe_inverted_topic(spec.source) if old_body is None and ranges else None
+        checks = (internal, invalid, inverted, *map(range.describe_inverted_range, ranges))
         refusals += [problem for problem in checks if problem is not None]
     elif isinstance(spec, ArchiveSpec):
         refusals += list_archive_mistakes(spec, body["metadata"]["namespace"])

@@ -10,6 +10,7 @@ from typing import Any, Final, TypeVar
 from sluice.api.duration import milliseconds
 from sluice.api.group_snapshots import GroupSnapshotAt
 from sluice.api.replay_range import End, From, Range, RangeOverride, Start
+from sluice.api.replay_source import Source
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.group.snapshot_choice import (
     NoSnapshot,
@@ -100,16 +101,22 @@ def describe_inverted_range(chosen: Range) -> str | None:
     The CRD already compares the two bounds of one override, and those of the range.
     """
     for override in chosen.overrides:
-        start, end = _bounds_of(chosen, override.partition)
-        problem = (
-            _name_if_inverted(start.offset, end.offset, "offset")
-            or _name_if_inverted(start.time, end.time, "time")
-            or _name_if_inverted(_length(end), _length(start), "ago")
-        )
-        if problem is not None:
+        if problem := _find_inverted_field(*_bounds_of(chosen, override.partition)):
             return (
                 f"the range of partition {override.partition} ends before it starts, because its override sets "
                 f"only one of from.{problem} and to.{problem}: set both in spec.source.range.overrides"
+            )
+    return None
+
+
+def describe_inverted_topic(source: Source) -> str | None:
+    """The error for an entry of ``source.topics`` that sets one bound so that its range ends before it starts."""
+    for entry in source.topics or ():
+        chosen = entry.within(source.range)
+        if problem := _find_inverted_field(chosen.from_, chosen.to):
+            return (
+                f"the range of topic {entry.topic} ends before it starts, because its entry sets only one of "
+                f"from.{problem} and to.{problem}: set both in spec.source.topics"
             )
     return None
 
@@ -174,6 +181,14 @@ def _bounds_of(chosen: Range, number: int) -> tuple[Start, End]:
 
 def _length(bound: Start | End) -> int | None:
     return milliseconds(bound.ago) if bound.ago is not None else None
+
+
+def _find_inverted_field(start: Start, end: End) -> str | None:
+    return (
+        _name_if_inverted(start.offset, end.offset, "offset")
+        or _name_if_inverted(start.time, end.time, "time")
+        or _name_if_inverted(_length(end), _length(start), "ago")
+    )
 
 
 def _name_if_inverted(first: Comparable | None, last: Comparable | None, field: str) -> str | None:
