@@ -9,6 +9,9 @@ from typing import NamedTuple
 from tests.simulation.kafka import Record
 from tests.simulation.subject import to_seconds
 from tests.simulation.subjects.replays.workers import Attempt
+from tests.support.copy_rules import COUNT, JOB, PLACE
+
+_REPEAT_WARNING = "this replay copies them again|may already be in"
 
 
 @dataclass(eq=False)
@@ -54,6 +57,10 @@ def is_in_range(spec, source, frozen):
 
 def _share_key(one, other):
     return one.key is not None and one.key == other.key
+
+
+def _is_marked(record):
+    return PLACE in dict(record.headers)
 
 
 def _read_time(bound, default):
@@ -123,8 +130,14 @@ class CopyLog:
     def _check_copy(self, copy):
         source, attempt, record = copy.source, copy.attempt, copy.record
         original = source.record
-        headers = tuple(one for one in record.headers if not one[0].startswith("sluice-replay-"))
-        kept = original.key, original.timestamp, tuple(original.headers), source.partition
+        marks = (JOB, COUNT, PLACE) if attempt.spec.get("provenance") == "Headers" else ()
+        headers = tuple((name, None if name in marks else value) for name, value in record.headers)
+        kept = (
+            original.key,
+            original.timestamp,
+            (*original.headers, *((name, None) for name in marks)),
+            source.partition,
+        )
         if (record.key, record.timestamp, headers, copy.partition) != kept:
             self._violate("a copy keeps key, timestamp, headers and partition", attempt, f"{original} became {record}")
         if self._is_compacted and record.key is None:
@@ -133,27 +146,11 @@ class CopyLog:
             original.appended <= planned and is_in_range(attempt.spec, source, applied - 1)
             for applied, planned in self._list_freezes(attempt)
         )
-        is_aborted = not any(one.value == original.value for one in self._list_readable(source))
-        if not (is_asked and is_selected(attempt.spec, source)) or (
-            is_aborted and source.stable is None and self._is_kept(source)
-        ):
+        if not (is_asked and is_selected(attempt.spec, source)) or source.stable is None:
             self._violate("a replay copies only what its frozen range and its selection have", attempt, source)
         for earlier in self._records:
             if earlier.partition == copy.partition:
                 self._check_pair(earlier, copy)
-
-    def _list_readable(self, source):
-        topics = self._simulation.kafka.topics.values()
-        return [
-            one
-            for topic in topics
-            if topic.id == source.topic_id
-            for one in topic.partitions[source.partition].records()
-        ]
-
-    def _is_kept(self, source):
-        topics = [topic for topic in self._simulation.kafka.topics.values() if topic.id == source.topic_id]
-        return any(topic.partitions[source.partition].start <= source.record.offset for topic in topics)
 
     def _check_pair(self, earlier, copy):
         source, attempt = copy.source, copy.attempt
@@ -162,11 +159,7 @@ class CopyLog:
             earlier.source and earlier.attempt.run == attempt.run and earlier.source.topic_id == source.topic_id
         )
         if earlier.source is source:
-            is_told = any(re.search("twice|again", one.words) for one in self.attempts if one.run == attempt.run)
-            if (is_same_run and "skipPresent" not in attempt.spec) or not (
-                is_told or attempt.spec.get("runId") or earlier.attempt.spec.get("runId")
-            ):
-                self._violate("no record is copied twice without a word", attempt, source)
+            self._check_repeat(earlier, copy)
             return
         is_older = copy.record.timestamp < earlier.record.timestamp
         is_behind = is_same_run and source.record.offset < earlier.source.record.offset
@@ -181,11 +174,27 @@ class CopyLog:
                 "no old value replaces a newer one without consent", attempt, f"{source} follows {earlier.record}"
             )
 
+    def _check_repeat(self, earlier, copy):
+        """A record may come twice with another runId, or after a warning in the plan of one of the two replays."""
+        first, second = earlier.attempt, copy.attempt
+        skips_present = "skipPresent" in second.spec
+        if skips_present and _is_marked(earlier.record):
+            self._violate("skipPresent leaves out what the target has", second, copy.source)
+        if first.key == second.key and first.run != second.run:
+            return
+        is_told = any(
+            re.search(_REPEAT_WARNING, one.words) for one in self.attempts if one.run in (first.run, second.run)
+        )
+        if not is_told or (first.run == second.run and not skips_present):
+            self._violate("no record is copied twice without a word", second, copy.source)
+
     def _check_whole(self, attempt, source_topic):
         if attempt.status.get("plan", {}).get("sourceTopicId", source_topic.id) != source_topic.id:
             return
         goal = self._goals[attempt]
         kept = [self._sources[one.value] for partition in source_topic.partitions for one in partition.records()]
+        if not any("source's retention" in one.words for one in self.attempts if one.run == attempt.run):
+            kept += self._list_expired(source_topic, max(planned for _, planned in self._list_freezes(goal)))
         absent = [one for one in kept if is_selected(goal.spec, one) and not self._is_accounted_for(attempt, one)]
         missing = min(
             (
@@ -199,15 +208,22 @@ class CopyLog:
             check = check if goal is attempt else "whoever follows the advice gets all that was asked for"
             self._violate(check, attempt, f"{len(missing)} are missing, such as {missing[0]}")
 
+    def _list_expired(self, source_topic, since):
+        """The source's records that Kafka has deleted after a time."""
+        removals = (one for one in self._simulation.kafka.journal if one.kind == "remove" and one.time > since)
+        records = (record for one in removals if one.subject[0] == source_topic.name for record in one.records)
+        return [source for one in records if (source := self._sources[one.value]).topic_id == source_topic.id]
+
     def _is_accounted_for(self, attempt, source):
         """Whether the run has copied a record, or one of its specs has a reason to leave it out."""
-        specs = [one.spec for one in self.attempts if one.run == attempt.run]
+        skips_present = any("skipPresent" in one.spec for one in self.attempts if one.run == attempt.run)
         for one in self._records:
-            if one.source is source and (
-                one.attempt.run == attempt.run or any("skipPresent" in spec for spec in specs)
-            ):
+            is_of_run = one.attempt is not None and one.attempt.run == attempt.run
+            if one.source is source and (is_of_run or (skips_present and _is_marked(one.record))):
                 return True
             is_newer = _share_key(one.record, source.record) and one.record.timestamp >= source.record.timestamp
-            if is_newer and one.partition == source.partition and attempt.spec.get("ordering") == "SkipSuperseded":
+            is_own = is_of_run and one.attempt.spec == attempt.spec
+            supersedes = is_newer and one.partition == source.partition and not is_own
+            if supersedes and attempt.spec.get("ordering") == "SkipSuperseded":
                 return True
         return False
