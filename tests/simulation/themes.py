@@ -5,6 +5,7 @@ from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.consumed_records import ConsumedRecords
 from tests.simulation.subjects.consumers import Consumers
 from tests.simulation.subjects.contracts import CONTRACTS
+from tests.simulation.subjects.copying import Copying
 from tests.simulation.subjects.erasures import Erasures
 from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
@@ -51,6 +52,7 @@ THEMES = {
     "lag": (ExternalCluster, ServiceFaults, GitOps, Consumers, Lag),
     "erasures": (*COMMON, Retention, Erasures),
     "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies, Traces),
+    "copying": (ExternalCluster, ReplayWorkers, Copying),
     "redrives": (ExternalCluster, ServiceFaults, ReplayWorkers, WorkerPods, Redrives, Rewinds, Traces),
     "users": (ExternalCluster, ServiceFaults, GitOps, Users, OwnPasswords),
     "keys": (OwnCluster, Faults, GitOps, Users, OwnPasswords, Authorities),
@@ -63,7 +65,7 @@ THEMES = {
     "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
     "production": PRODUCTION,
 }
-LENGTHS = {"shared": 10, "lifetimes": 5, "production": 8}
+LENGTHS = {"copying": 4, "shared": 10, "lifetimes": 5, "production": 8}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.

@@ -24,9 +24,9 @@ from sluice.cli.main import app
 from sluice.kafka.settings import ConnectionSettings
 from tests.integration.support.replay_cases import Bound, Case, Era, code
 from tests.integration.support.replay_drawn import drawn
-from tests.integration.support.replay_rules import EXPRESSIONS
 from tests.integration.support.replay_trials import Outcome, Trials
 from tests.integration.support.replay_writing import Writer, source_of, target_of
+from tests.support.copy_rules import EXPRESSIONS
 from tests.support.kafka import KafkaCluster
 
 SEARCHES = int(os.environ.get("SLUICE_TEST_SEARCHES", "24"))

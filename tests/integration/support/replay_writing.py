@@ -29,8 +29,9 @@ from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support import raw_producer
 from tests.integration.support.raw_producer import Batch, Batches, Producer
 from tests.integration.support.replay_cases import Case, Clock, End, Records
-from tests.integration.support.replay_rules import COUNT, JOB, PLACE, Written
+from tests.integration.support.replay_rules import Written
 from tests.integration.support.waiting import eventually
+from tests.support.copy_rules import COUNT, JOB, PLACE
 from tests.support.kafka import KafkaCluster
 
 ANY_TIME: Final = {"retention.ms": "-1", "message.timestamp.after.max.ms": str(2**63 - 1)}

@@ -49,7 +49,9 @@ def _misread(field, spec_text):
     candidates += [_replace(spec, path[:length], lambda _: None) for length in range(len(path) - 1, 0, -1)]
     if candidates[0] == spec:
         return spec_text
-    return json.dumps(next((candidate for candidate in candidates if _is_valid(kind, candidate)), spec))
+    return json.dumps(
+        next((candidate for candidate in candidates if candidate != spec and _is_valid(kind, candidate)), spec)
+    )
 
 
 def _replace(value, path, change):

@@ -7,5 +7,11 @@ UNDRAWN = {
     " consent, which no history draws.",
     "DeletedTopic.former.retention.untilConsumedBy.atMost": "Kafka's `retention.ms` decides on the consent. This copy"
     " only words the advice, and repairs drift while a restored Topic waits for that consent.",
+    "ReplayJob.mode": "Each mode needs fields that the others forbid, so a spec with another mode is refused as a"
+    " whole. The themes `copying` and `redrives` run all three.",
+    "ReplayJob.source.range.to.at": "Its only value is the default. The theme `copying` draws it in overrides.",
+    "ReplayJob.source.topics.topic": "It has to equal an entry's `source` in `target.topics`, so a spec in which only"
+    " one of them differs is refused as a whole. The theme `copying` checks the records of each pair.",
+    "ReplayJob.target.topics.source": "The same as for `ReplayJob.source.topics.topic`.",
 }
 """By the field's path. A path names one field, so that a new field beside it can't be forgotten."""

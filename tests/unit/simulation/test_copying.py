@@ -1,0 +1,87 @@
+"""Copies over logs with deleted beginnings, aborted transactions and records that expire."""
+
+import pytest
+
+from tests.simulation.history import story
+from tests.simulation.kafka import NewRecord
+from tests.simulation.subjects.copying.specs import write_time
+from tests.support.copy_rules import PLACE
+
+
+def _empty(simulation, *partitions):
+    """Delete all records of these partitions of orders."""
+    for number in partitions:
+        simulation.copying.topics.delete_records(
+            "orders", number, simulation.kafka.topics["orders"].partitions[number].end
+        )
+
+
+def _make_spec(chosen, **fields):
+    return {"source": {"topic": "orders", "range": chosen}, "target": {"topic": "copy"}, **fields}
+
+
+@pytest.mark.parametrize(
+    ("fields", "counter"),
+    [({"ordering": "SkipSuperseded"}, "superseded"), ({"skipPresent": {"by": "Provenance"}}, "present")],
+)
+def test_a_deleted_record_hides_nothing_that_the_target_has(fields, counter):
+    with story("copying", 1) as simulation:
+        kafka, now_ms = simulation.kafka, simulation.kafka.now_ms()
+        _empty(simulation, 0)
+        [record] = kafka.produce("orders", 0, NewRecord(b"new key", b"{}"))
+        deleted, _ = kafka.produce("copy", 0, NewRecord(b"a"), NewRecord(b"z", timestamp=1))
+        kafka.delete_records("copy", 0, deleted.offset + 1)
+        kafka.produce("copy", 0, NewRecord(b"new key", b"{}", ((PLACE, f"orders/0/{record.offset}"),)))
+        simulation.copying.copy(spec=_make_spec({"from": {"time": write_time(now_ms)}, "partitions": [0]}, **fields))
+        progress = simulation.copying.last.attempt.status["progress"]
+        assert (progress["records"], progress[counter]) == (0, 1)
+
+
+def test_a_dry_run_neither_shows_nor_counts_aborted_records():
+    with story("copying", 1) as simulation:
+        kafka = simulation.kafka
+        _empty(simulation, 0)
+        transaction = kafka.begin()
+        kafka.produce("orders", 0, *[b"no JSON"] * 7, transaction=transaction)
+        kafka.abort(transaction)
+        committed = kafka.produce("orders", 0, *[b'{"n": 1}'] * 8)
+        select = {"value": {"cel": "value.n % 3 != 0"}}
+        simulation.copying.copy(spec=_make_spec({"partitions": [0]}, select=select, dryRun=True))
+        estimate = simulation.copying.last.attempt.status["estimate"]
+        assert (estimate["records"], estimate.get("problem")) == (8, None)
+        assert estimate["samples"][0]["offset"] == committed[0].offset
+
+
+def test_one_of_several_topics_whose_range_ends_before_it_starts_is_refused():
+    with story("copying", 1) as simulation:
+        topics = [{"topic": "orders"}, {"topic": "refunds", "from": {"ago": "1h"}}]
+        targets = [{"source": "orders", "topic": "copy"}, {"source": "refunds", "topic": "wide"}]
+        source = {"topics": topics, "range": {"to": {"ago": "2h"}}}
+        simulation.copying.copy(spec={"source": source, "target": {"topics": targets}})
+        [refusal] = [notice.text for notice in simulation.notices if notice.source == "refusal"]
+        assert "the range of topic refunds ends before it starts" in refusal
+
+
+@pytest.mark.parametrize("start", [{"offset": 0}, {"ago": "1d"}])
+def test_a_copy_says_that_all_records_of_one_partition_are_deleted(start):
+    with story("copying", 1) as simulation:
+        simulation.kafka.add_partitions("orders", 5)
+        for partition in (3, 4):
+            simulation.kafka.produce("orders", partition, b"{}")
+        _empty(simulation, 4)
+        spec = _make_spec({"from": start, "partitions": [3, 4]}, target={"topic": "wide"})
+        simulation.copying.copy(spec=spec)
+        assert "the beginning of the range was already deleted" in simulation.copying.last.attempt.message
+
+
+def test_a_copy_by_time_says_that_its_beginning_is_deleted_if_the_log_starts_in_a_gap():
+    with story("copying", 1) as simulation:
+        kafka = simulation.kafka
+        _empty(simulation, 0)
+        first, *_ = kafka.produce("orders", 0, (b"a", b"1"), (b"b", b"2"), (b"b", b"3"))
+        kafka.set_config("orders", {"cleanup.policy": "compact,delete"})
+        kafka.clean()
+        simulation.copying.topics.delete_records("orders", 0, first.offset + 1)
+        kafka.set_config("orders", {"cleanup.policy": "delete"})
+        simulation.copying.copy(spec=_make_spec({"from": {"ago": "1h"}, "partitions": [0]}))
+        assert "the beginning of the range was already deleted" in simulation.copying.last.attempt.message
