@@ -219,6 +219,16 @@ groups:
         expr: |
           max by (kind, namespace, name) (
             sluice_object_ready{kind="MessagingCluster", reason=~"Rolling|RollBlocked|Upgrad.*"} == 0
+            unless on (namespace, name)
+            label_replace(
+              time() - sluice_roll_progress_timestamp_seconds < 300
+              or
+              sum by (namespace, cluster) (sluice_replication_lag_records)
+                < 0.99 * sum by (namespace, cluster) (min_over_time(sluice_replication_lag_records[15m] offset 15m)),
+              "name", "$1", "cluster", "(.*)"
+            )
+            or
+            sluice_object_ready{kind="MessagingCluster", reason="UpgradeRolledBack"} == 0
           )
         for: 1h
         labels:
@@ -226,21 +236,25 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a roll or an upgrade doesn't come to its end"
           description: >-
-            For an hour, nodes have been waiting for a restart, or an upgrade has been paused. Or an upgrade was rolled
-            back, and Sluice doesn't try it again.
+            For an hour, no node has been restarted, no soak has run, and no broker has made progress in recovering its
+            logs or in catching up. Or an upgrade was rolled back, and Sluice doesn't try it again.
           runbook_url: docs/runbooks/SluiceRollStuck.md
       - alert: SluiceMovesStuck
         expr: |
           max by (namespace, cluster) (sluice_replicas_to_move) > 0
           and
           max by (namespace, cluster) (changes(sluice_replicas_to_move[10m])) == 0
+          unless
+          sum by (namespace, cluster) (sluice_replication_lag_records)
+            < 0.99 * sum by (namespace, cluster) (min_over_time(sluice_replication_lag_records[1h] offset 1h))
         for: 3h
         labels:
           severity: warning
         annotations:
           summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: a reassignment makes no progress"
           description: >-
-            {{ $value }} replicas have to move to other brokers, and none has arrived there for three hours.
+            {{ $value }} replicas have to move to other brokers. For three hours, none has arrived there, and their lag
+            hasn't fallen.
           runbook_url: docs/runbooks/SluiceMovesStuck.md
       - alert: SluiceCertificateExpiring
         expr: |

@@ -198,6 +198,12 @@ class Metrics:
             " lost, back to brokers that return, to new brokers, and replicas that a Topic asks for in addition.",
             ["namespace", "cluster"],
         )
+        self.roll_progress = gauge(
+            "sluice_roll_progress_timestamp_seconds",
+            "When a rolling restart or an upgrade last made progress: a node was restarted, a soak was running, or a"
+            " broker was recovering its logs.",
+            ["namespace", "cluster"],
+        )
         self.partitions_on_too_few_racks = gauge(
             "sluice_partitions_on_too_few_racks",
             "Partitions whose replicas are in fewer zones or racks than they could be. Only for clusters with three or"

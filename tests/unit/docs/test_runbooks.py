@@ -104,6 +104,7 @@ NOT_FROM_KAFKA: Final = {
     "sluice_replay_glass_broken_total",
     "sluice_user_former_login_end_timestamp_seconds",
     "sluice_user_former_login_warning_timestamp_seconds",
+    "sluice_roll_progress_timestamp_seconds",
 }
 """Metrics of the operator itself, and copies of what objects in Kubernetes say."""
 

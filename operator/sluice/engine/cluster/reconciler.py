@@ -276,6 +276,9 @@ class ClusterReconciler:
     async def _carry_out_step(
         self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, decided: NodeDecision
     ) -> None:
+        if decided.makes_progress:
+            metrics, now = self._context.metrics, self._context.clock().timestamp()
+            metrics.replace(cluster.key, metrics.roll_progress, {(cluster.namespace, cluster.name): now})
         match decided.step:
             case RestartNode() | AdvanceNode() as step:
                 message = ". ".join([f"{step.node.name} is restarted: {step.why}", *step.notes])

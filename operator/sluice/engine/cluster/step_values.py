@@ -327,6 +327,12 @@ class NodeDecision:
         """Whether a node is restarted now."""
         return isinstance(self.step, RestartNode | AdvanceNode)
 
+    @property
+    def makes_progress(self) -> bool:
+        """Whether a roll is advancing: a node is restarted, a soak is running, or a broker recovers its logs."""
+        is_soaking = isinstance(self.step, SoakNodes) and not self.step.paused
+        return self.restarts or is_soaking or (self.view.stale and any(node.recovering for node in self.view.nodes))
+
     def delays_evictions(self, kafka: KafkaView) -> bool:
         """Whether evictions wait: for the step that follows a record at once, or for a cold or fenced broker.
 

@@ -1740,30 +1740,30 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceObjectNotReady.md
     - alert: SluiceRollStuck
       expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind=\"MessagingCluster\", reason=~\"Rolling|RollBlocked|Upgrad.*\"\
-        } == 0\n)\n"
+        } == 0\n  unless on (namespace, name)\n  label_replace(\n    time() - sluice_roll_progress_timestamp_seconds < 300\n\
+        \    or\n    sum by (namespace, cluster) (sluice_replication_lag_records)\n      < 0.99 * sum by (namespace, cluster)\
+        \ (min_over_time(sluice_replication_lag_records[15m] offset 15m)),\n    \"name\", \"$1\", \"cluster\", \"(.*)\"\n\
+        \  )\n  or\n  sluice_object_ready{kind=\"MessagingCluster\", reason=\"UpgradeRolledBack\"} == 0\n)\n"
       for: 1h
       labels:
         severity: warning
       annotations:
         summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a roll or an upgrade doesn''t come to its
           end'
-        description: For an hour, nodes have been waiting for a restart, or an upgrade has been paused. Or an upgrade was
-          rolled back, and Sluice doesn't try it again.
+        description: For an hour, no node has been restarted, no soak has run, and no broker has made progress in recovering
+          its logs or in catching up. Or an upgrade was rolled back, and Sluice doesn't try it again.
         runbook_url: https://docs.example/runbooks/SluiceRollStuck.md
     - alert: SluiceMovesStuck
-      expr: 'max by (namespace, cluster) (sluice_replicas_to_move) > 0
-
-        and
-
-        max by (namespace, cluster) (changes(sluice_replicas_to_move[10m])) == 0
-
-        '
+      expr: "max by (namespace, cluster) (sluice_replicas_to_move) > 0\nand\nmax by (namespace, cluster) (changes(sluice_replicas_to_move[10m]))\
+        \ == 0\nunless\nsum by (namespace, cluster) (sluice_replication_lag_records)\n  < 0.99 * sum by (namespace, cluster)\
+        \ (min_over_time(sluice_replication_lag_records[1h] offset 1h))\n"
       for: 3h
       labels:
         severity: warning
       annotations:
         summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: a reassignment makes no progress'
-        description: '{{ $value }} replicas have to move to other brokers, and none has arrived there for three hours.'
+        description: '{{ $value }} replicas have to move to other brokers. For three hours, none has arrived there, and their
+          lag hasn''t fallen.'
         runbook_url: https://docs.example/runbooks/SluiceMovesStuck.md
     - alert: SluiceCertificateExpiring
       expr: 'min by (kind, namespace, name, secret) (sluice_certificate_not_after_timestamp_seconds) - time() < 30 * 86400

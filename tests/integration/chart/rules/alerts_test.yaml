@@ -347,6 +347,54 @@ tests:
         exp_samples:
           - labels: '{severity="warning", namespace="demo", cluster="kafka"}'
             value: 1
+  - name: 'rolls that take hours: with a long soak, with a broker that catches up, and without progress'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="soaking",reason="Upgrading"}'
+        values: '0x200'
+      - series: 'sluice_roll_progress_timestamp_seconds{namespace="demo",cluster="soaking"}'
+        values: '0+60x200'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="copying",reason="RollBlocked"}'
+        values: '0x200'
+      - series: 'sluice_replication_lag_records{namespace="demo",cluster="copying",broker="1",topic="orders"}'
+        values: '300000-1000x200'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="stuck",reason="RollBlocked"}'
+        values: '0x200'
+      - series: 'sluice_roll_progress_timestamp_seconds{namespace="demo",cluster="stuck"}'
+        values: '0+60x100 6000x100'
+      - series: 'sluice_replication_lag_records{namespace="demo",cluster="stuck",broker="1",topic="orders"}'
+        values: '1000+1000x200'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="back",reason="UpgradeRolledBack"}'
+        values: '_x120 0x80'
+      - series: 'sluice_replication_lag_records{namespace="demo",cluster="back",broker="1",topic="orders"}'
+        values: '300000-1000x200'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceRollStuck", alertstate="firing"})
+        eval_time: 160m
+      - expr: count by (name) (ALERTS{alertname="SluiceRollStuck", alertstate="firing"})
+        eval_time: 190m
+        exp_samples:
+          - labels: '{name="stuck"}'
+            value: 1
+          - labels: '{name="back"}'
+            value: 1
+  - name: 'large replicas that are copied for hours, one after the other, and a replica that producers outrun'
+    interval: 1m
+    input_series:
+      - series: 'sluice_replicas_to_move{namespace="demo",cluster="large"}'
+        values: '2x240 1x240'
+      - series: 'sluice_replication_lag_records{namespace="demo",cluster="large",broker="1",topic="orders"}'
+        values: '241000-1000x240 241000-1000x240'
+      - series: 'sluice_replicas_to_move{namespace="demo",cluster="outrun"}'
+        values: '1x480'
+      - series: 'sluice_replication_lag_records{namespace="demo",cluster="outrun",broker="1",topic="orders"}'
+        values: '241000+10x480'
+    promql_expr_test:
+      - expr: count by (cluster) (max_over_time(ALERTS{alertname="SluiceMovesStuck", alertstate="firing"}[8h]))
+        eval_time: 480m
+        exp_samples:
+          - labels: '{cluster="outrun"}'
+            value: 1
   - name: 'an object that nobody looks at'
     interval: 1m
     input_series:
