@@ -81,6 +81,18 @@ def carry_previous(target: Body, present: Mapping[str, Any]) -> Body:
     return _add_annotations(target, {labels.PREVIOUS_ANNOTATION: text})
 
 
+def mark_restarting(stateful_set: Body) -> Body:
+    """The StatefulSet with the annotation that its node worked until a restart, and hasn't come back from it."""
+    if is_restarting(stateful_set):
+        return stateful_set
+    return _add_annotations(stateful_set, {labels.RESTARTING_ANNOTATION: "true"})
+
+
+def is_restarting(stateful_set: Mapping[str, Any]) -> bool:
+    """Whether a StatefulSet has the annotation of `mark_restarting`."""
+    return _annotation(stateful_set, labels.RESTARTING_ANNOTATION) is not None
+
+
 def rollback_revision(target: Body, previous: PreviousRevision, lasting: Collection[str] = ()) -> Body:
     """The StatefulSet that rolls a node back to its ``previous`` pod template.
 
@@ -90,14 +102,14 @@ def rollback_revision(target: Body, previous: PreviousRevision, lasting: Collect
 
 
 def kept_revision(target: Body, present: Body, lasting: Collection[str] = ()) -> Body:
-    """The StatefulSet that keeps a node's ``present`` pod template, scaled up again, without rollback annotation.
+    """The StatefulSet that keeps a node's ``present`` pod template, scaled up again, and with no trace of a restart.
 
     It mounts the TLS Secret of ``target``, unless its present TLS Secret is one of ``lasting``.
     """
     own = tls_secret_of(present["spec"]["template"])
     same_keys = own == tls_secret_of(target["spec"]["template"]) or own in lasting
     runs = present["spec"].get("replicas") == target["spec"]["replicas"]
-    if same_keys and runs and _annotation(present, labels.PREVIOUS_ANNOTATION) is None:
+    if same_keys and runs and _annotation(present, labels.PREVIOUS_ANNOTATION) is None and not is_restarting(present):
         return present
     origin = _annotation(present, labels.ORIGIN_ANNOTATION)
     return _with_template(target, _template(present), design_of(present), origin, lasting)

@@ -27,7 +27,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.object_events import list_events
 from sluice.manifests import names, revision
-from sluice.manifests.statefulset import files_of
+from sluice.manifests.statefulset import files_of, revision_of
 from sluice.plan.cluster import broker_config
 from sluice.plan.cluster.broker_config import config_problem
 from sluice.plan.cluster.identity import ClusterIdentity
@@ -106,8 +106,11 @@ async def ensure_nodes(objects: ClusterObjects, observed: ObservedCluster) -> Ob
     """
     known, refusal, down = observed.identity, None, stopped_node_ids(objects)
     for member in observed.view.members:
-        may = member.node.why_stale is None or member.node.id in down
-        if may and (body := observed.view.bodies.get(member.node.id)) is not None:
+        if (body := observed.view.bodies.get(member.node.id)) is None:
+            continue
+        # On a dead machine, a former pod stays for ever. Its StatefulSet must still lose an outdated way back.
+        has_template = revision_of(objects.get("StatefulSet", member.node.name)) == revision_of(body)
+        if member.node.why_stale is None or has_template or member.node.id in down:
             try:
                 await objects.ensure(body)
             except UserError as error:

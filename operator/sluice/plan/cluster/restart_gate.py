@@ -8,7 +8,7 @@ Order: broken nodes and unregistered brokers; controllers (the active one last);
 them may go down, a lagging node may: its restart can help.
 
 The gate has to know every node that runs, also those of pools that the spec no longer has. It waits for each that isn't
-ready, unless that node is idle.
+ready, unless that node is idle. It also waits for idle nodes if its own restarts have lost two of them.
 
 No restart is decided elsewhere. Other objections to a node's restart are passed in as ``vetoes``.
 """
@@ -69,6 +69,8 @@ class NodeState:
     """Its pod has been unready for longer than an ordinary start takes."""
     idle: bool = False
     """It has been away for minutes, and Kafka does without it (`find_unused_nodes`), so nothing waits for it."""
+    restarting: bool = False
+    """Sluice has restarted it while it worked, and it hasn't been ready since."""
 
     @property
     def is_broken(self) -> bool:
@@ -219,6 +221,8 @@ def _choose(
             return RestartWait(refused, blocked=True)
     if unready:
         return RestartWait(_not_ready(unready), blocked=bool(stuck))
+    if lost := find_nodes_lost_in_restarts(nodes):
+        return RestartWait(_not_ready(lost), blocked=True)
     if kafka is None:
         return RestartWait(["Kafka doesn't answer, so Sluice can't tell whether a node may be restarted"], blocked=True)
     against: dict[int, Sequence[str]] = {}
@@ -246,6 +250,16 @@ def find_unused_nodes(absent: Collection[int], kafka: KafkaState) -> frozenset[i
         if partition.name.topic != PROBE_TOPIC:
             unused -= partition.replicas
     return frozenset(unused)
+
+
+def find_nodes_lost_in_restarts(nodes: Iterable[NodeState]) -> list[NodeState]:
+    """The idle nodes that further restarts have to wait for.
+
+    One node that doesn't come back from its restart may be chance. If two don't, probably no new pod can start, and
+    going on would take down one node after the other.
+    """
+    lost = [node for node in nodes if node.idle and node.restarting and not node.leaving]
+    return lost if len(lost) > 1 else []
 
 
 def without_idle_probes(kafka: KafkaState, nodes: Iterable[NodeState]) -> KafkaState:

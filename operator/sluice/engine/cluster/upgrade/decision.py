@@ -154,6 +154,8 @@ def view_revisions(
     )
     members = []
     for node, state in zip(nodes, node_states(objects, nodes, bodies, ends, now), strict=True):
+        if state.restarting and node.id in bodies:
+            bodies[node.id] = revision.mark_restarting(bodies[node.id])
         assignment, wanted = assigned.get(node.id, RevisionAssignment.TARGET), targets.get(node.id)
         way_back = (
             None if assignment in (RevisionAssignment.TARGET, RevisionAssignment.WAITING) else previous.get(node.id)

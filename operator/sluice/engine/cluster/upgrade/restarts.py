@@ -70,6 +70,8 @@ def node_states(
             trouble = lacks
         if wanted is None:
             trouble = "its address isn't known yet"
+        stale = why_stale(pod or (stateful_set or {}).get("spec", {}).get("template"), wanted)
+        is_back = health is NodeHealth.READY and stale is None
         states.append(
             NodeState(
                 id=node.id,
@@ -77,7 +79,7 @@ def node_states(
                 controller=node.is_controller,
                 broker=node.is_broker,
                 health=health,
-                why_stale=why_stale(pod or (stateful_set or {}).get("spec", {}).get("template"), wanted),
+                why_stale=stale,
                 trouble=trouble,
                 disk_fails=health is NodeHealth.STUCK and termination_message(kafka_status(pod)).disk is not None,
                 volume_deleting=claim is not None and "deletionTimestamp" in claim["metadata"],
@@ -85,6 +87,7 @@ def node_states(
                 certificate_expired=certificate_expired,
                 pod_blocked=pod_blocked,
                 recovering=recovery is not None and recovery.recovering,
+                restarting=stateful_set is not None and revision.is_restarting(stateful_set) and not is_back,
             )
         )
     return states
@@ -147,12 +150,14 @@ async def write_template(
         UserError, WaitingError: as with `ClusterObjects.ensure`.
     """
     node = next(node for node in observed.desired.nodes if node.id == step.node.id)
-    stateful_set = observed.view.bodies[node.id]
-    if isinstance(step, AdvanceNode) and (present := objects.get("StatefulSet", node.name)) is not None:
+    stateful_set, present = observed.view.bodies[node.id], objects.get("StatefulSet", node.name)
+    if isinstance(step, AdvanceNode) and present is not None:
         member = next(member for member in observed.view.members if member.node.id == node.id)
         # A node that an unfinished change has broken did work with the revision that a rollback would bring.
         worked = step.node.health is NodeHealth.READY or (member.superseded and member.worked and not member.obstacle)
         stateful_set = revision.upgraded_revision(observed.desired.stateful_sets[node.id], present, now, worked=worked)
+    if stateful_set is not present and (step.node.health is NodeHealth.READY or step.node.restarting):
+        stateful_set = revision.mark_restarting(stateful_set)
     await objects.ensure(stateful_set)
 
 

@@ -18,6 +18,8 @@ from sluice.plan.cluster.upgrade.soak import UpgradeNode
 
 _TOGETHER: Final = timedelta(minutes=1)
 """Two nodes that crash within this time are taken to have the same cause."""
+_TRIED_AFTER: Final = timedelta(days=1)
+"""After a node has had a revision for so long, a single crash says little about it. Any node crashes now and then."""
 _NO_PLACE: Final = frozenset({Obstacle.DISK, Obstacle.POD, Obstacle.PLACEMENT})
 
 
@@ -28,12 +30,14 @@ class Surroundings:
     Attributes:
         started: ids of the upgraded nodes that have been ready with the new revision.
         lagging: ids of the nodes that haven't caught up with the others.
+        is_soaking: the upgraded nodes have to pass a soak before the upgrade goes on.
     """
 
     members: Sequence[UpgradeNode]
     kafka: KafkaState | None
     started: Collection[int] = ()
     lagging: Collection[int] = ()
+    is_soaking: bool = False
 
     @property
     def unchanged(self) -> list[UpgradeNode]:
@@ -59,12 +63,21 @@ def is_crash_excused(member: UpgradeNode, around: Surroundings) -> bool:
     # The progress deadline tells whether a node that the startup probe has stopped is slow, or hangs.
     if member.start_timed_out or (not member.ready and _lacks_quorum(member, around)):
         return True
+    # A node that keeps crashing still fails the upgrade, by its interruptions or the progress deadline.
+    if not around.is_soaking and member.since is not None and member.ended_at - member.since > _TRIED_AFTER:
+        return True
     return any(other.ended_at and abs(other.ended_at - member.ended_at) <= _TOGETHER for other in around.unchanged)
 
 
-def list_disturbances(members: Sequence[UpgradeNode]) -> list[str]:
-    """The reasons not to blame the revision for bad measurements: the remaining nodes do an absent node's work."""
-    return [f"{member.node.name} isn't ready" for member in members if member.node.health is not NodeHealth.READY]
+def list_disturbances(members: Sequence[UpgradeNode], kafka: KafkaState | None) -> list[str]:
+    """The reasons not to blame the revision for bad measurements: the remaining nodes do an absent node's work.
+
+    An idle node has no work left. But it keeps its replicas of the probe, whose writes fail if too few others remain.
+    """
+    partitions = kafka.partitions if kafka is not None else ()
+    missed = {broker for part in partitions if len(part.isr) < part.min_isr for broker in part.replicas}
+    absent = [member.node for member in members if member.node.health is not NodeHealth.READY]
+    return [f"{node.name} isn't ready" for node in absent if not node.idle or node.id in missed]
 
 
 def _has_caused(obstacle: Obstacle, member: UpgradeNode, around: Surroundings) -> bool:

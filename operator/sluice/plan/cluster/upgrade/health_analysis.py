@@ -31,6 +31,8 @@ def track_upgraded_nodes(
     kafka: KafkaState | None,
     policy: Upgrade,
     now: datetime,
+    *,
+    is_soaking: bool = False,
 ) -> list[UpgradedNode]:
     """Update the status records of the upgraded ones among ``members``, in the order of their upgrades."""
     before = {(node.id, node.since): node for node in known}
@@ -46,7 +48,7 @@ def track_upgraded_nodes(
         if member.ready or node.ready or node.was_ready or node.caught_up or node.interruptions
     }
     behind = _count_lag(members, kafka)
-    around = Surroundings(members, kafka, started, behind)
+    around = Surroundings(members, kafka, started, behind, is_soaking)
     return [
         # A stale pod isn't of the new revision yet.
         node if member.node.why_stale is not None else _track_node(member, node, around, behind[node.id], policy, now)

@@ -4,15 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
-from typing import Final
+from datetime import datetime
 
 from sluice.api.upgrade import Upgrade, UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
+from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, find_nodes_lost_in_restarts
 from sluice.plan.cluster.upgrade.obstacles import Obstacle
-
-_RESTART_TIME: Final = timedelta(minutes=15)
-"""A node that has been unready since this soon after its upgrade is taken never to have come back from it."""
 
 
 @dataclass(frozen=True)
@@ -80,14 +76,9 @@ class UpgradeNode:
 
 
 def sort_upgraded(members: Sequence[UpgradeNode]) -> list[UpgradeNode]:
-    """Nodes that run the target, in the order in which they were upgraded, except those that nothing waits for.
-
-    One node that doesn't come back from its restart may be chance. If two don't, probably no new pod can start, and
-    going on would take down one node after the other.
-    """
+    """Nodes that run the target, in the order in which they were upgraded, except those that nothing waits for."""
+    awaited = {node.id for node in find_nodes_lost_in_restarts(member.node for member in members)}
     ours = [member for member in members if member.since is not None and not member.rolling_back]
-    lost = {member.node.id for member in ours if _is_excused(member) and _is_lost_in_restart(member)}
-    awaited = lost if len(lost) > 1 else set()
     ours = [member for member in ours if member.node.id in awaited or not _is_excused(member)]
     return sorted(ours, key=lambda member: (member.since, member.node.id))
 
@@ -96,13 +87,6 @@ def _is_excused(member: UpgradeNode) -> bool:
     """Whether a node is idle, and the target isn't why: it was down before, or the target can't cause its obstacle."""
     elsewhere = member.obstacle is not None and member.obstacle not in member.possible_obstacles
     return member.node.idle and (elsewhere or not member.worked)
-
-
-def _is_lost_in_restart(member: UpgradeNode) -> bool:
-    """Whether an unready node worked until its upgrade. Without a pod, nothing shows that it has worked since."""
-    if member.since is None or not member.worked:
-        return False
-    return member.unready_since is None or member.unready_since - member.since < _RESTART_TIME
 
 
 def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode], policy: Upgrade) -> int:
@@ -128,14 +112,19 @@ def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]
     return 0
 
 
+def is_soak_due(record: UpgradeStatus | None, members: Sequence[UpgradeNode], policy: Upgrade) -> bool:
+    """Whether the upgraded nodes have to pass a soak before the upgrade goes on."""
+    upgraded = sort_upgraded(members)
+    is_open = record is not None and record.phase is UpgradePhase.PROGRESSING and record.soaked != len(upgraded)
+    return is_open and soak_seconds(upgraded, members, policy) > 0
+
+
 def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], policy: Upgrade) -> datetime | None:
     """The time from which measurements count in the running soak; None if no soak is running.
 
     Measurements from a time in which any node was down say little about the upgraded ones.
     """
-    upgraded = sort_upgraded(members)
-    due = record is not None and record.phase is UpgradePhase.PROGRESSING and record.soaked != len(upgraded)
-    if not due or not soak_seconds(upgraded, members, policy) or not all(member.ready for member in upgraded):
+    if not is_soak_due(record, members, policy) or not all(member.ready for member in sort_upgraded(members)):
         return None
     return watched_since(members)
 

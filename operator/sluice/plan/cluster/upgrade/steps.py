@@ -56,7 +56,14 @@ from sluice.plan.cluster.upgrade.prometheus_analysis import (
     assess_query_failures,
     describe_silent_queries,
 )
-from sluice.plan.cluster.upgrade.soak import UpgradeNode, find_peers, soak_seconds, sort_upgraded, watched_since
+from sluice.plan.cluster.upgrade.soak import (
+    UpgradeNode,
+    find_peers,
+    is_soak_due,
+    soak_seconds,
+    sort_upgraded,
+    watched_since,
+)
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, gravest_verdict
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
 from sluice.plan.text import format_count, is_or_are
@@ -183,7 +190,8 @@ def _has_lost_nodes(record: UpgradeStatus, state: ObservedUpgrade) -> bool:
 def _progress(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision:
     """The next step of a running upgrade, beginning with the health of the nodes that are upgraded already."""
     upgraded = sort_upgraded(state.members)
-    nodes = track_upgraded_nodes(state.members, record.nodes, state.kafka, policy, now)
+    is_soaking = is_soak_due(record, state.members, policy)
+    nodes = track_upgraded_nodes(state.members, record.nodes, state.kafka, policy, now, is_soaking=is_soaking)
     updated = record.model_copy(update={"nodes": nodes})
     if failed := list_health_objections(upgraded, nodes, policy, now):
         return _begin_rollback(updated, failed)
@@ -281,7 +289,7 @@ def _soak(
         assess_probe_failures(brokers, others, window.measured, analysis),
         assess_query_failures(window.answers, analysis.failure_limit),
     )
-    disturbed = list_disturbances(state.members)
+    disturbed = list_disturbances(state.members, state.kafka)
     if early.result is AnalysisResult.FAILED and not disturbed:
         return _begin_rollback(record, early.why)
     end = since + timedelta(seconds=seconds)

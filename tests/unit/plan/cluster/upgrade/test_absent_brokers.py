@@ -5,7 +5,9 @@ from __future__ import annotations
 from datetime import timedelta
 
 from sluice.api.upgrade import UpgradePhase
-from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.restart_gate import KafkaState, PartitionState, RestartWait
+from sluice.plan.cluster.upgrade.blame import list_disturbances
+from sluice.plan.kafka_types import TopicPartition
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import Fleet
 
 NO_MACHINE = "no machine has room"
@@ -52,3 +54,27 @@ def test_an_upgrade_goes_on_without_upgraded_brokers_whose_zone_is_lost_later():
     for node in fleet.nodes[3:6]:
         node.trouble, node.idle, node.made_at = "its machine is lost", True, fleet.now
     fleet.play(UpgradePhase.COMPLETE)
+
+
+def test_a_rollback_goes_on_without_brokers_that_were_away_before_it_restarted_them():
+    fleet = make_fleet()
+    while not fleet.nodes[8].restarted:
+        fleet.look()
+    for node in fleet.nodes[3:6]:
+        node.trouble, node.idle = "its machine is lost", True
+    fleet.target = "old"
+    fleet.play(UpgradePhase.REVERTED)
+
+
+def test_idle_brokers_excuse_bad_measurements_only_if_the_probe_cannot_write_without_them():
+    fleet = make_fleet()
+    for node in fleet.nodes[4:6]:
+        node.trouble, node.idle = NO_MACHINE, True
+
+    def list_with_probe_on(*brokers):
+        replicas = frozenset(brokers)
+        probe = PartitionState(TopicPartition("sluice-probe", 0), replicas, replicas - {4, 5}, 2, replicas)
+        return list_disturbances([fleet.member(node) for node in fleet.nodes], KafkaState(frozenset(), None, [probe]))
+
+    assert list_with_probe_on(3, 4, 6) == []
+    assert list_with_probe_on(3, 4, 5) == ["node-4 isn't ready", "node-5 isn't ready"]

@@ -11,6 +11,7 @@ from sluice.plan.cluster.restart_gate import RestartWait
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.obstacles import Obstacle
 from sluice.plan.cluster.upgrade.steps import SoakNodes
+from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet
 
 UNMEASURED = {"measured": {0: WELL}}
@@ -306,3 +307,37 @@ def test_a_cluster_that_is_beyond_the_limits_before_its_upgrade_passes_the_last_
     fleet.play(UpgradePhase.COMPLETE)
     assert fleet.record is not None
     assert fleet.record.manifest()["baseline"]["busyPercent"] == {"broker,controller": 95}
+
+
+def between_windows() -> Fleet:
+    """A cluster whose canary passed its soak three days ago. The other nodes wait for a maintenance window."""
+    fleet = Fleet(["cb"] * 3, release_only=True)
+    while not fleet.order:
+        fleet.look()
+    fleet.permission = RestartPermission(open=False)
+    phase_after_an_hour(fleet)
+    fleet.now += timedelta(days=3)
+    return fleet
+
+
+def test_a_crash_between_two_windows_does_not_count_then_or_in_the_next_soak() -> None:
+    fleet = between_windows()
+    fleet.nodes[1].seen = {"restarts": 1, "ended_at": fleet.now}
+    fleet.look()
+    fleet.permission = ALWAYS
+    fleet.play(UpgradePhase.COMPLETE)
+
+
+def test_a_node_that_keeps_crashing_between_two_windows_still_takes_the_upgrade_back() -> None:
+    fleet = between_windows()
+    fleet.stop(1, 0)
+    fleet.nodes[1].trouble, fleet.nodes[1].seen = "CrashLoopBackOff", {"restarts": 4, "ended_at": fleet.now}
+    assert phase_after_an_hour(fleet) is not UpgradePhase.PROGRESSING
+
+
+def test_a_crash_in_a_soak_counts_however_long_the_node_has_had_the_revision() -> None:
+    fleet = with_canary(["cb"] * 3, started=True)
+    fleet.now += timedelta(days=3)
+    fleet.nodes[1].seen = {"restarts": 1, "ended_at": fleet.now}
+    fleet.look()
+    assert phase_of(fleet) is UpgradePhase.ROLLING_BACK

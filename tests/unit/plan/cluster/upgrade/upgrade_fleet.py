@@ -55,6 +55,7 @@ class Played:
     recovering: bool = False
     idle: bool = False
     """It is away, and other brokers have its replicas."""
+    restarting: bool = False
 
 
 @dataclass
@@ -136,6 +137,7 @@ class Fleet:
             leaving=node.id in self.leaving,
             recovering=node.recovering,
             idle=node.idle,
+            restarting=node.restarting,
         )
         return UpgradeNode(
             node=state,
@@ -198,6 +200,7 @@ class Fleet:
         if not isinstance(decision, RestartNode | AdvanceNode):
             return
         node = self.nodes[decision.node.id]
+        node.restarting |= decision.node.health is NodeHealth.READY
         if isinstance(decision, AdvanceNode):
             self.order.append(node.id)
             node.worked = decision.node.health is NodeHealth.READY or (node.was is not None and node.worked)
@@ -224,6 +227,7 @@ class Fleet:
             ):
                 node.was = node.since = None
         for node in self.nodes:
+            node.restarting &= self.health(node) is not NodeHealth.READY or node.pod != node.runs
             if node.pod == (wanted := self.wanted(node)) != node.runs:
                 node.runs, node.was, node.since = wanted, None, None
 
