@@ -13,6 +13,7 @@ from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
 from tests.simulation.subjects.lifetimes import LIFETIMES
 from tests.simulation.subjects.looking import LOOKING
+from tests.simulation.subjects.operations import OPERATIONS
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.positions import Positions
 from tests.simulation.subjects.production import PRODUCTION
@@ -63,9 +64,10 @@ THEMES = {
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
     "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
+    "operations": OPERATIONS,
     "production": PRODUCTION,
 }
-LENGTHS = {"copying": 4, "shared": 10, "lifetimes": 5, "production": 8}
+LENGTHS = {"copying": 4, "shared": 10, "lifetimes": 5, "operations": 2, "production": 8}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.

@@ -13,5 +13,8 @@ UNDRAWN = {
     "ReplayJob.source.topics.topic": "It has to equal an entry's `source` in `target.topics`, so a spec in which only"
     " one of them differs is refused as a whole. The theme `copying` checks the records of each pair.",
     "ReplayJob.target.topics.source": "The same as for `ReplayJob.source.topics.topic`.",
+    "MessagingCluster.deletionProtection": "The theme `operations` checks it, but the measure can't show that:"
+    " the operator reads it from the stored object, and only a parsed spec is misread."
+    " tests/unit/simulation/test_cluster_deletion.py has it as well.",
 }
 """By the field's path. A path names one field, so that a new field beside it can't be forgotten."""

@@ -84,7 +84,8 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
   Kafka 3.6. ``lost_markers``: how many of the next transactions end in none of their partitions (KAFKA-20734).
 - ``compares_epochs``: a Fetch that names its last leader epoch learns where the log diverges; else that is ignored.
 - ``encodes_listed_users``: the list of all users with passwords has ``a%40b`` for ``a@b``, as in Kafka 3.1.
-- ``partition.elect_unclean(end)``: a replica leads that lacks the records from ``end`` on.
+- ``partition.elect_unclean(end)``: a replica leads that lacks the records from ``end`` on. An unclean election that a
+  client asks for changes only the leader.
 - ``partition.stop_compaction(node)``: from then on, a Fetch from that broker also gets what the others have compacted.
 
 Not modelled: replicas that diverge otherwise, metadata that lags, the effect of quotas, tiered

@@ -53,6 +53,14 @@ class ReplicationActs:
             partition.elected = leader
             partition.leader_epoch += 1
 
+    def elect_any_replica(self, partition):
+        """An unclean election: if the partition has no leader, the first replica that serves becomes its leader."""
+        serving = [node for node in partition.replicas if self.is_serving(node)]
+        if partition.elected is None and serving:
+            partition.behind.pop(serving[0], None)
+            partition.eligible.clear()
+            self.elect(partition)
+
     def fall_behind(self, node, places=None, *, missing_bytes=0):
         """Take a broker's followers out of sync, all or those of some (topic, partition). Leaders can't lag."""
         for partition in self.list_partitions(node):

@@ -57,7 +57,8 @@ def describe_partitions(kafka, request, call):
     topics = [_describe_topic(kafka, topic.name, call) for topic in request.topics]
     for topic in topics:
         for partition in topic.partitions:
-            partition.eligible_leader_replicas, partition.last_known_elr = [], []
+            eligible = kafka.find_partition(topic.name, partition.partition_index).eligible
+            partition.eligible_leader_replicas, partition.last_known_elr = sorted(eligible), []
     return Reply(topics=topics, next_cursor=None)
 
 
@@ -157,7 +158,10 @@ def elect_leaders(kafka, request, call):
 
     def elect(name, index):
         with Outcome(partition_id=index, error_message=None) as reply:
-            kafka.elect(kafka.find_partition(name, index), preferred=request.election_type == 0)
+            partition = kafka.find_partition(name, index)
+            kafka.elect(partition, preferred=request.election_type == 0)
+            if request.election_type == 1:
+                kafka.elect_any_replica(partition)
         return reply
 
     results = [

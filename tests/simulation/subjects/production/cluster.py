@@ -42,6 +42,7 @@ class ProductionCluster(Subject):
     """
 
     name = "cluster"
+    make_nodes = ProductionNodes
 
     def __init__(self, simulation):
         super().__init__(simulation)
@@ -50,8 +51,9 @@ class ProductionCluster(Subject):
         self.config = {"log.retention.hours": "720", "num.replica.fetchers": chance.choice(("1", "2", "2"))}
         soak = {"soakSeconds": chance.choice((0, 0, 0, 60))}
         self.fields = {"version": "4.4.0", "upgrade": {"canary": soak, **soak}, "probe": {"enabled": False}}
-        self.nodes = ProductionNodes(simulation, self.later)
+        self.nodes = self.make_nodes(simulation, self.later)
         self.image = PlayedImage(simulation, self.nodes)
+        self.read_node = calm_node
         self.begun = self.finished = 0
         self.before_request, self.after_reconciliation = [], []
         self._is_reconciling = False
@@ -111,7 +113,7 @@ class ProductionCluster(Subject):
         self._timers[handle] = None
         return handle
 
-    def pass_time(self, seconds, *, until=lambda: False):
+    def pass_time(self, seconds, *, until=lambda: False, jumps=_JUMPS):
         """Let time pass in jumps from one event to the next; returns whether ``until()`` has ended it."""
         simulation, loop = self.simulation, self.simulation.loop
         end = loop.time() + seconds
@@ -120,16 +122,20 @@ class ProductionCluster(Subject):
                 simulation.violate("the operator comes to rest", simulation.get_condition(CLUSTER).get("message"))
                 return False
             simulation.wait(_MOMENT)
-            if self._is_reconciling or self.begun != begun:
+            if self.is_operator_busy() or self.begun != begun:
                 continue
             if until():
                 return True
-            longest = _JUMPS[min(self._quiet_jumps, len(_JUMPS) - 1)]
+            longest = jumps[min(self._quiet_jumps, len(jumps) - 1)]
             events = (timer.when() for timer in self._timers if not timer.cancelled())
             self._quiet_jumps += 1
             loop.jump(max(0, min(end, loop.time() + longest, *events) - loop.time()))
         simulation.wait(_MOMENT)
         return until()
+
+    def is_operator_busy(self):
+        """Whether a jump of the clock would make one of the operator's requests time out."""
+        return self._is_reconciling
 
     def settle(self):
         """Wait until the operator has nothing left to do, or for a day."""
@@ -178,7 +184,7 @@ class ProductionCluster(Subject):
         return call
 
     def _build_reconciler(self, context, probing):
-        played = {"read": calm_node, "shake": _shake_no_hands}
+        played = {"read": self.read_node, "shake": _shake_no_hands}
         if "read_recovery" in inspect.signature(ClusterReconciler).parameters:
             played["read_recovery"] = self.image.read_recovery
         context.supervisors = self.image

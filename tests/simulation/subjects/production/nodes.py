@@ -236,7 +236,7 @@ class ProductionNodes:
             self._start_controller(process.id)
         if process.is_broker and process.id in self.recoveries:
             self._recover(process)
-        elif seconds := self._draw(process.id).choice(_START_SECONDS):
+        elif seconds := self._draw_start_seconds(process):
             self._enter(process, State.STARTING)
             process.timer = self._later(seconds, lambda: self._serve(process))
         else:
@@ -290,7 +290,7 @@ class ProductionNodes:
         kafka.start_broker(node, **address, rack=properties.get("broker.rack"), disk_bytes=measure_claim(claim))
         kafka.boot_broker_settings(node, properties, new_disk=is_new)
         kafka.brokers[node].other_bytes = 0  # retention has made room
-        if seconds := self._draw(node).choice(_CATCH_UP_SECONDS):
+        if seconds := self._draw_catch_up_seconds(process):
             process.timer = self._later(seconds, lambda: self._catch_up(node))
         else:
             self._catch_up(node)
@@ -332,6 +332,12 @@ class ProductionNodes:
     def _is_disk_full(self, process):
         broker = self._kafka.brokers.get(process.id)
         return bool(broker and broker.other_bytes and self._kafka.count_used_bytes(process.id) >= broker.disk_bytes)
+
+    def _draw_start_seconds(self, process):
+        return self._draw(process.id).choice(_START_SECONDS)
+
+    def _draw_catch_up_seconds(self, process):
+        return self._draw(process.id).choice(_CATCH_UP_SECONDS)
 
     def _draw(self, node):
         """Chance that depends only on a node and the number of its starts, so that a shrunk history keeps it."""

@@ -1,0 +1,27 @@
+"""The operation of a small cluster: upgrades, maintenance windows, moves, failover and deletion.
+
+It plays nodes and time as the theme ``production`` does. But each act is a whole episode, which begins and ends with a
+ready cluster. An episode sets only the fields that it is about, and checks what the manual promises for them.
+
+=================  ==========================================================================================
+``cluster.py``     the cluster and the frame of an episode; checks that the nodes are those of the spec
+``nodes.py``       nodes whose load, latency and start depend on their revision
+``probe.py``       the operator's own probe, and its interval
+``prometheus.py``  a Prometheus with a token and a CA of its own
+``upgrades.py``    steps and soaks, versions and feature levels, releases in maintenance windows
+``canaries.py``    canaries that pass or fail each check of the analysis
+``moves.py``       brokers that are added and removed; checks of throttles and disks
+``failover.py``    brokers that stay away, lost volumes, unclean elections, and pods that can't start
+``data_loss.py``   a shorter default retention, and the deletion of the cluster
+=================  ==========================================================================================
+"""
+
+from tests.simulation.subjects.operations.canaries import Canaries
+from tests.simulation.subjects.operations.cluster import OperatedCluster, OutagesOfEpisodes
+from tests.simulation.subjects.operations.data_loss import DataLoss
+from tests.simulation.subjects.operations.failover import Failovers
+from tests.simulation.subjects.operations.moves import Moves
+from tests.simulation.subjects.operations.probe import Probe
+from tests.simulation.subjects.operations.upgrades import Upgrades
+
+OPERATIONS = (OperatedCluster, OutagesOfEpisodes, Probe, Moves, Upgrades, Canaries, Failovers, DataLoss)

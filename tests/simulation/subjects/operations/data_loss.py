@@ -1,0 +1,61 @@
+"""Changes that can destroy data: a shorter default retention, and the deletion of the cluster."""
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.operations.cluster import DEATHS
+from tests.simulation.subjects.operations.moves import TOPIC
+
+_DAY = 86_400
+
+
+class DataLoss(Subject):
+    name = "data_loss"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        self._cluster, self._kafka = simulation.cluster, simulation.kafka
+
+    @action(1.5, setting=({"log.retention.hours": "24"}, {"log.retention.ms": "3600000"}), death=DEATHS)
+    def shorten_retention(self, setting, death):
+        cluster, kafka = self._cluster, self._kafka
+        cluster.begin_episode(death=death)
+        cluster.apply()
+        cluster.end_episode()
+        [record] = kafka.produce(TOPIC, 0, "an order")
+        partition = kafka.find_partition(TOPIC, 0)
+        promise = "a shorter default retention deletes records once allowShorterRetention repeats it, and no sooner"
+        cluster.apply(config=setting, allowShorterRetention=dict.fromkeys(setting, "48"))
+        cluster.pass_time(2 * _DAY, jumps=(6, 2 * _DAY))
+        is_refused = cluster.read_reason() == "ShorterRetentionRefused"
+        cluster.require(promise, is_refused and partition.start <= record.offset, "it has no consent")
+        cluster.apply(allowShorterRetention=setting)
+        cluster.expect(promise, lambda: partition.start > record.offset)
+        cluster.end_episode()
+
+    @action(2, policy=("Retain", "Delete", "Delete"))
+    def delete_cluster(self, policy):
+        """The owner tries it while the cluster is protected, ends the protection, and later applies the spec again."""
+        simulation, cluster, kafka = self.simulation, self._cluster, self._kafka
+        cluster.begin_episode()
+        cluster.apply(deletionProtection=True, deletionPolicy=policy)
+        simulation.wait(5)
+        promise = "a cluster can be deleted unless it has deletionProtection"
+        cluster.require(promise, simulation.delete(CLUSTER) is None)
+        cluster.apply(deletionProtection=False)
+        simulation.wait(5)
+        simulation.delete(CLUSTER)
+        cluster.expect(promise, lambda: simulation.get(CLUSTER) is None and not cluster.nodes.processes)
+
+        server, former_id = simulation.kubernetes, kafka.cluster_id
+        volumes = server.peek_all("PersistentVolumeClaim", CLUSTER.namespace)
+        identity = server.peek("Secret", CLUSTER.namespace, f"{CLUSTER.name}-identity")
+        promise = "volumes stay or go as deletionPolicy says"
+        cluster.require(promise, bool(volumes) == bool(identity) == (policy == "Retain"), f"{len(volumes)} are left")
+        if policy == "Delete":
+            for part in (kafka.brokers, kafka.voters, kafka.topics, kafka.groups, kafka.default_config):
+                part.clear()
+        cluster.begin()
+        is_same = simulation.get_status(CLUSTER)["clusterId"] == former_id
+        cluster.require("a cluster that is applied again adopts what was retained", is_same == (policy == "Retain"))
+        if policy == "Delete":
+            simulation.moves.begin()
