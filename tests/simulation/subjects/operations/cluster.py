@@ -13,6 +13,7 @@ from tests.simulation.subjects.operations.nodes import (
     read_variable,
     read_version,
 )
+from tests.simulation.subjects.operations.probe import PROBE_TOPIC
 from tests.simulation.subjects.production.cluster import ProductionCluster
 from tests.simulation.subjects.production.layout import DISK_GIB
 from tests.simulation.subjects.production.machines import ZONE_KEY
@@ -221,3 +222,10 @@ class OutagesOfEpisodes(without_acts(Outages)):
     def _check_stop(self, process):
         if self.simulation.get(CLUSTER) is not None:
             super()._check_stop(process)
+
+    def _list_protected(self, node):
+        """The manual's exception: restarts don't wait for an absent broker that has only replicas of the probe."""
+        kafka = self.simulation.kafka
+        needed = {broker for one in kafka.list_partitions() if one.topic.name != PROBE_TOPIC for broker in one.replicas}
+        unused = {broker for broker in kafka.brokers.keys() - needed if not kafka.is_serving(broker)}
+        return [one for one in kafka.list_partitions(node) if unused.isdisjoint(one.replicas)]

@@ -204,7 +204,7 @@ class Outages(Subject):
         unforeseen = self._list_unforeseen()
         going = {one.id for one in self._nodes.processes.values() if one.is_stopping} - unforeseen | {process.id}
         others = self._describe_circumstances(process)
-        for partition in kafka.list_partitions(process.id):
+        for partition in self._list_protected(process.id):
             adding = partition.moving[0] if partition.moving else ()
             left = {*partition.isr, *(unforeseen.intersection(partition.replicas).difference(adding))} - going
             if process.id in partition.isr and len(left) < partition.min_isr:
@@ -220,6 +220,10 @@ class Outages(Subject):
             self._failed_in[process.id] = cluster.begun
         else:
             self._failed_in.pop(process.id, None)
+
+    def _list_protected(self, node):
+        """The partitions of a broker that have to stay writable when it stops."""
+        return self.simulation.kafka.list_partitions(node)
 
     def _describe_circumstances(self, process):
         pools = {pool["name"] for pool in self.simulation.get(CLUSTER)["spec"]["nodePools"]}
