@@ -26,6 +26,7 @@ from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.retention_episodes import RetentionEpisodes
 from tests.simulation.subjects.service import ServiceFaults
 from tests.simulation.subjects.shared import SHARED
+from tests.simulation.subjects.starts import STARTS
 from tests.simulation.subjects.tokens import Tokens
 from tests.simulation.subjects.topics import Topics
 from tests.simulation.subjects.traces import Traces
@@ -48,6 +49,7 @@ ARCHIVING = (
 THEMES = {
     "topics": COMMON,
     "positions": (*COMMON, Consumers, Positions, ConsumedRecords),
+    "starts": (ExternalCluster, ReplayWorkers, *STARTS),
     "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
     "lifetimes": (ExternalCluster, *LIFETIMES),
     "lag": (ExternalCluster, ServiceFaults, GitOps, Consumers, Lag),
@@ -67,7 +69,7 @@ THEMES = {
     "operations": OPERATIONS,
     "production": PRODUCTION,
 }
-LENGTHS = {"copying": 4, "shared": 10, "lifetimes": 5, "operations": 2, "production": 8}
+LENGTHS = {"starts": 20, "copying": 4, "shared": 10, "lifetimes": 5, "operations": 2, "production": 8}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.

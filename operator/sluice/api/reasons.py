@@ -119,6 +119,7 @@ class Reason(StrEnum):
     POSITION_OUT_OF_RANGE = "PositionOutOfRange"
     NO_OFFSET = "NoOffset"
     START_NOT_SET = "StartNotSet"
+    INEXACT_START = "InexactStart"
     TOPICS_NOT_LISTED = "TopicsNotListed"
     TOPIC_NOT_FOUND = "TopicNotFound"
     WITHIN_LIMIT = "WithinLimit"

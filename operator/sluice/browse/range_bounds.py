@@ -2,60 +2,30 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Final, TypeVar
+from typing import Any
 
 from pydantic import ValidationError
 
 from sluice.api.base import problems
 from sluice.api.replay_range import Range
 from sluice.browse.session import BrowseError, KafkaSession
-from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.kafka.offset_at_time import find_undated_partitions
 from sluice.kafka.range_end import EndCandidate, read_range_ends
-from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
-from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
-from sluice.kafka.wire.reading import OFFSET_OUT_OF_RANGE, fetch_partitions, offsets_for_time
+from sluice.kafka.wire.brokers import BrokerConnections
+from sluice.kafka.wire.reading import BatchSampler, offsets_for_time
 from sluice.plan import bounds
 from sluice.plan.browse.search_range import ResolvedRange, clamp_span
 from sluice.plan.group.snapshot_choice import Snapshots
-from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition, kafka_uuid
+from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
+from sluice.plan.offset_at_time import TimeBounds
 from sluice.plan.replay.planning import range as planned
+from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_undated_range
 from sluice.plan.text import name_items
 from sluice.plan.times import format_rfc3339, guess_time
-
-_AT_ONCE: Final = 16
-_WAIT_MS: Final = 2000
-_Result = TypeVar("_Result")
-
-
-class _OpenBrokers:
-    """`BatchesAtOffsets` by the connections that are open: an admin client would delay the start of a search."""
-
-    def __init__(self, brokers: BrokerConnections) -> None:
-        self._brokers, self._fetching = brokers, asyncio.Semaphore(_AT_ONCE)
-
-    async def read_at(
-        self,
-        places: Sequence[tuple[TopicPartition, int]],
-        read: Callable[[tuple[TopicPartition, int], bytes | None], _Result],
-        size: int = 1,
-    ) -> list[_Result]:
-        async def ask(place: TopicPartition, offset: int) -> _Result:
-            wanted = [(kafka_uuid(self._brokers.ids[place.topic]), [WantedPartition(place.partition, offset, size)])]
-            parts: list[FetchedPartition] = []
-            async with self._fetching:
-                while not parts:  # a broker that throttles answers without the partition
-                    connection = await self._brokers.broker(self._brokers.leader(place), "scan")
-                    parts = await fetch_partitions(connection, wanted, size, _WAIT_MS)
-            if parts[0].error != OFFSET_OUT_OF_RANGE:
-                raise_session_error(parts[0].error, f"fetching {place}")
-            return read((place, offset), bytes(parts[0].records) or None)
-
-        return list(await run_concurrently(*(ask(*at) for at in places)))
 
 
 async def narrow_range(
@@ -89,8 +59,15 @@ async def narrow_range(
         raise BrowseError(f"the range ends before it starts: --to {typed[1]} is before --from {typed[0]}")
     from_ms, to_ms = (None if time is None else round(time.timestamp() * 1000) for time in (since, until))
     starts = {place: each.from_offset or 0 for place, each in asked.items()}
+    sampler, undated = BatchSampler(brokers), set[TopicPartition]()
+    deleted = [place for place, span in kept.items() if starts[place] < span.start]
     if from_ms is not None:
-        starts = {place: span.end for place, span in kept.items()} | await offsets_for_time(brokers, kept, from_ms)
+        offsets = await offsets_for_time(brokers, kept, from_ms)
+        at_time = {place: TimeBounds.of(span.start, offsets.get(place), span.end) for place, span in kept.items()}
+        starts = {place: each.found for place, each in at_time.items()}
+        dated = await offsets_for_time(brokers, [place for place, span in kept.items() if span.start > 0], 0)
+        deleted = [place for place, each in at_time.items() if each.is_beginning_deleted(dated.get(place))]
+        undated = await find_undated_partitions(sampler.read_at, at_time)
     ends = {place: kept[place].end if each.to_offset is None else each.to_offset for place, each in asked.items()}
     unread: list[str] = []
     if to_ms is not None and not whole.read_to_end:
@@ -100,14 +77,9 @@ async def narrow_range(
             for place, offset in (await offsets_for_time(brokers, kept, late_ms)).items()
             if (begin := max(offset, kept[place].start, asked[place].from_offset or 0)) < kept[place].end
         }
-        for place, tail in (await read_range_ends(_OpenBrokers(brokers), candidates, 1)).items():
+        for place, tail in (await read_range_ends(sampler, candidates, 1)).items():
             ends[place] = tail.end
             unread += [str(place.partition)] if not tail.certain and tail.end < kept[place].end else []
-    begins_earlier = [
-        str(place.partition)
-        for place, span in kept.items()
-        if "at" not in first and span.start > 0 and starts[place] < span.start + (from_ms is not None)
-    ]
     found = replace(
         whole,
         spans=tuple(clamp_span(p.partition, starts[p], ends[p], span.start, span.end) for p, span in kept.items()),
@@ -116,17 +88,23 @@ async def narrow_range(
         start=_freeze(first, since),
         end=_freeze(last, until),
         grows=until > now if until else "at" in last or any(ends[place] > span.end for place, span in kept.items()),
-        expired=bool(begins_earlier),
+        expired=bool(deleted) and "at" not in first,
     )
-    if begins_earlier:
-        where = name_items("partition", begins_earlier)
-        found = found.with_note(f"Kafka has deleted the oldest records of {where}, and some may have been in the range")
+    if found.expired:
+        start = since or min(starts[place] for place in deleted)
+        found = found.with_note(warn_of_deleted_start(start, _name_partitions(deleted)))
+    if undated:
+        found = found.with_note(warn_of_undated_range(_name_partitions(undated)))
     if unread:
         found = found.with_note(
             "as in a replay, reading ends where records are an hour later than the range: --read-to-end also finds"
             " records that came later than that"
         )
     return found
+
+
+def _name_partitions(places: Iterable[TopicPartition]) -> str:
+    return name_items("partition", [str(place.partition) for place in sorted(places)])
 
 
 def _parse(flag: str, text: str | None, named: str, now: datetime, highest: int) -> Mapping[str, Any]:

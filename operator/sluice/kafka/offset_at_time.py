@@ -8,13 +8,28 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.offset_at_time import DeletionLimit, RecordTimes, limit_deletion
+from sluice.plan.offset_at_time import (
+    DISORDER_MS,
+    DeletedRecords,
+    DeletionLimit,
+    OlderRecords,
+    RecordTimes,
+    TimeBounds,
+    TimeStart,
+    is_dated,
+    is_undated,
+    limit_deletion,
+)
 
 _SAMPLE_BYTES: Final = 64 * 1024
 """Bytes that are read at one offset. A broker returns at least one whole batch."""
 _ONE_BATCH: Final = 1
+_SCAN_BYTES: Final = 1024 * 1024
+_SCANS: Final = 128
+"""Fetches of `_SCAN_BYTES` that the partitions of one group share, in search of the first record after a marker."""
 _RECORDS: Final = 4_000_000
 """Records whose timestamps are read one by one. Of further batches, only the header is read."""
 
@@ -41,6 +56,26 @@ class TimestampReader:
         found = await self._read_at(list(offsets.items()), self._decode, size)
         return {place: times for place, times in zip(offsets, found, strict=True) if times is not None}
 
+    async def read_one(self, place: TopicPartition, offset: int, size: int = _SAMPLE_BYTES) -> RecordTimes | None:
+        """The timestamps from one offset on; None if there is no readable batch."""
+        return (await self.read({place: offset}, size)).get(place)
+
+    async def bisect(
+        self, place: TopicPartition, offsets: range, matches: Callable[[int], bool], *, from_end: bool
+    ) -> int:
+        """The offset after the last record whose timestamp matches, if the matching records come first.
+
+        The steps grow from one end. So where matching and other records alternate, it finds a change near that end.
+        """
+        low, high, step = offsets.start, offsets.stop, 1
+        while low < high:
+            middle = (low + high) // 2
+            offset = max(middle, high - step) if from_end else min(middle, low + step)
+            times = await self.read_one(place, offset)
+            last = None if times is None else times.before(high).find_last(matches)
+            low, high, step = (low, offset, 2 * step) if last is None else (last + 1, high, 2 * step)
+        return low
+
     def _decode(self, at: PartitionOffset, data: bytes | None) -> RecordTimes | None:
         return self._reader.read_times(data, at[1], str(at[0]))
 
@@ -54,3 +89,125 @@ async def find_deletion_limits(
     unread = {place: ranges[place].stop - 1 for place, times in firsts.items() if times.end < ranges[place].stop}
     lasts = await reader.read(unread, _ONE_BATCH)
     return {place: limit_deletion(offsets, firsts.get(place), lasts.get(place)) for place, offsets in ranges.items()}
+
+
+async def find_undated_partitions(read_at: ReadAt, bounds: Mapping[TopicPartition, TimeBounds]) -> set[TopicPartition]:
+    """The partitions that have records without a timestamp at their beginning, or around the start of a range."""
+    reader = TimestampReader(read_at)
+    firsts = await _read_first_batches(reader, bounds)
+    before = await _read_previous_batches(reader, bounds)
+    after = await reader.read({place: found for place, (_, found, end) in bounds.items() if found < end})
+    return {place for samples in (firsts, before, after) for place, times in samples.items() if _has_undated(times)}
+
+
+async def include_undated_records(
+    read_at: ReadAt, bounds: Mapping[TopicPartition, TimeBounds]
+) -> dict[TopicPartition, int]:
+    """Kafka's offsets, moved back before the undated records that directly precede them."""
+    reader = TimestampReader(read_at)
+
+    async def step_back(place: TopicPartition, previous: RecordTimes | None) -> int:
+        first, found, _ = bounds[place]
+        if first == found or (previous is not None and _ends_with_date(previous, found)):
+            return found
+        start = await reader.bisect(place, range(first, found), is_dated, from_end=True)
+        # There may be no record in between at all, only a gap that compaction has left.
+        between = await reader.read_one(place, start) if start < found else None
+        return start if between is None or between.before(found).offsets else found
+
+    previous = await _read_previous_batches(reader, bounds)
+    starts = await run_concurrently(*(step_back(place, previous.get(place)) for place in bounds))
+    return dict(zip(bounds, starts, strict=True))
+
+
+async def find_time_starts(
+    read_at: ReadAt, since_ms: int, bounds: Mapping[TopicPartition, TimeBounds], first_dated: Mapping[TopicPartition, int | None]
+) -> dict[TopicPartition, TimeStart]:
+    """Where a consumer group starts for a time: no record before that is dated at or after the time."""
+    reader = TimestampReader(read_at)
+    earlier = await include_undated_records(read_at, bounds)
+    firsts = await _read_first_batches(reader, bounds)
+    samples = await reader.read({place: start for place, start in earlier.items() if start < bounds[place].end})
+    scanned = sum(not times.offsets or 0 <= times.times_ms[0] < since_ms for times in samples.values())
+    search = _StartSearch(reader, since_ms, max(1, _SCANS // max(1, scanned)))
+
+    async def find_start(place: TopicPartition) -> TimeStart:
+        (first, found, end), start, older = bounds[place], earlier[place], None
+        is_deleted = bounds[place].is_beginning_deleted(first_dated.get(place)) or 0 < first == start
+        has_undated = start < found or (place in firsts and _has_undated(firsts[place]))
+        if place in samples:
+            start, times = await search.skip_older(place, samples[place], end)
+            has_undated |= times.find_first(is_undated) == start
+            older = await search.find_older_records(place, start, times, end) if start < end else None
+        deleted = DeletedRecords(range(first), since_ms) if is_deleted else None
+        return TimeStart(start if start < end else None, deleted, has_undated, older)
+
+    return dict(zip(bounds, await run_concurrently(*map(find_start, bounds)), strict=True))
+
+
+class _StartSearch:
+    """Looks at the records from Kafka's offset on, with at most ``fetches`` further fetches for each scan."""
+
+    def __init__(self, reader: TimestampReader, since_ms: int, fetches: int) -> None:
+        self._reader, self._since_ms, self._fetches = reader, since_ms, fetches
+
+    async def skip_older(self, place: TopicPartition, times: RecordTimes, end: int) -> tuple[int, RecordTimes]:
+        """The first offset that isn't known to be older or a marker, and the last sample that was read.
+
+        A transaction marker is dated when its transaction ended, so older records may follow the one that Kafka finds.
+        Each of them is read: a search by samples would miss live records among those of a backfill.
+        """
+        for fetches_left in reversed(range(self._fetches + 1)):
+            if not times.complete:
+                return times.start, times
+            if (offset := times.find_first(lambda ms: not 0 <= ms < self._since_ms)) is not None:
+                return offset, times
+            if times.end >= end or not fetches_left:
+                break
+            if (following := await self._reader.read_one(place, times.end, _SCAN_BYTES)) is None:
+                break
+            times = following
+        return times.end, times
+
+    async def find_older_records(
+        self, place: TopicPartition, start: int, times: RecordTimes, end: int
+    ) -> OlderRecords | None:
+        """The far older records that follow a start. They are only reported: they never move the start."""
+        if times.end < end and (not times.offsets or times.offsets[-1] <= start):  # the sample shows no neighbour
+            following = await self._reader.read_one(place, times.end)
+            times = times if following is None else times.concat(following)
+        last = times.before(end).find_last(self._is_far_older)
+        if last is None or last < start:
+            return None
+        until = await self._reader.bisect(place, range(last + 1, end), self._is_far_older, from_end=False)
+        if until < end and (rest := await self._reader.read_one(place, until)) is not None:
+            until = min(end, (await self.skip_older(place, rest, end))[0])
+        on_time = dict(times.before(until).since(self._since_ms))
+        return OlderRecords(until, on_time.get(start), len(on_time))
+
+    def _is_far_older(self, time_ms: int) -> bool:
+        return 0 <= time_ms < self._since_ms - DISORDER_MS
+
+
+async def _read_first_batches(
+    reader: TimestampReader, bounds: Mapping[TopicPartition, TimeBounds]
+) -> dict[TopicPartition, RecordTimes]:
+    """The first batch of each partition shows a producer that sets no timestamps, even if a backfill came after it."""
+    return await reader.read({place: first for place, (first, found, _) in bounds.items() if first < found}, _ONE_BATCH)
+
+
+async def _read_previous_batches(
+    reader: TimestampReader, bounds: Mapping[TopicPartition, TimeBounds]
+) -> dict[TopicPartition, RecordTimes]:
+    offsets = {place: found - 1 for place, (first, found, _) in bounds.items() if first < found}
+    return await reader.read(offsets, _ONE_BATCH)
+
+
+def _has_undated(times: RecordTimes) -> bool:
+    return times.find_first(is_undated) is not None
+
+
+def _ends_with_date(previous: RecordTimes, found: int) -> bool:
+    """Whether the offset before ``found`` has a dated record or a transaction marker, which a broker always dates."""
+    records = previous.before(found)
+    return is_dated(records.times_ms[-1]) if records.offsets else previous.end == found

@@ -1,21 +1,24 @@
-"""Timestamps of a partition's records: where to take samples of them, and the offset at which a time begins.
+"""From a time to an offset: the rule for copies, Rewinds, start positions, searches and retention.
 
-Kafka finds the first offset with a timestamp at or after a time. That may be a transaction marker, dated when the
-transaction ended, or a single record dated ahead, long before the others are that late.
+Kafka finds the first offset that is dated at or after a time. That may be a transaction marker, or a record that is
+dated far ahead of its neighbours. Kafka passes over records without a timestamp, which may be of any age.
+
+When in doubt, a reader starts earlier and a deletion stops earlier. So Sluice never moves a start past a record that is
+dated at or after the time, however wrong its date looks. `sluice.kafka.offset_at_time` reads the records, and
+`sluice.plan.start_warnings` has the warnings. Ends of ranges have their own rule, in `replay/planning/range_end.py`.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from statistics import median_low
 from typing import Final, NamedTuple
+
+from sluice.plan.kafka_types import TopicPartition
 
 DISORDER_MS: Final = 3_600_000
 """Timestamps that go back by up to this much still count as in order."""
-FOLLOWING: Final = 10
-"""Number of later records that are compared with a record, to tell whether it is dated ahead."""
 
 
 def is_dated(time_ms: int) -> bool:
@@ -65,6 +68,11 @@ class RecordTimes:
         """The offset of the first record whose timestamp matches, or None."""
         return next((offset for offset, ms in zip(self.offsets, self.times_ms, strict=True) if matches(ms)), None)
 
+    def find_last(self, matches: Callable[[int], bool]) -> int | None:
+        """The offset of the last record whose timestamp matches, or None."""
+        records = zip(reversed(self.offsets), reversed(self.times_ms), strict=True)
+        return next((offset for offset, ms in records if matches(ms)), None)
+
     def before(self, offset: int) -> RecordTimes:
         """The records before an offset."""
         count = bisect_left(self.offsets, offset)
@@ -105,43 +113,67 @@ def limit_deletion(offsets: range, first: RecordTimes | None, last: RecordTimes 
     return DeletionLimit(offsets.stop)
 
 
-@dataclass(frozen=True)
-class TimeStart:
-    """The offset at which to start reading a partition for a timestamp.
+class TimeBounds(NamedTuple):
+    """A partition's first offset, the offset that Kafka's lookup has found for a time, and the partition's end.
+
+    ``found`` is the end if no record is dated that late.
+    """
+
+    first: int
+    found: int
+    end: int
+
+    @classmethod
+    def of(cls, first: int, found: int | None, end: int) -> TimeBounds:
+        """The bounds with Kafka's answer, which may be None or outside the partition."""
+        end = max(first, end)
+        return cls(first, end if found is None else max(first, min(found, end)), end)
+
+    def is_beginning_deleted(self, first_dated: int | None) -> bool:
+        """Whether deleted records may be of the time or later: no older record is left that shows where it began.
+
+        ``first_dated`` is the first offset with a timestamp. Compaction or undated records may put it after ``first``.
+        """
+        return self.first > 0 and self.found in (self.first, first_dated)
+
+
+class DeletedRecords(NamedTuple):
+    """The records that a reader asks for, and Kafka no longer has: those of ``offsets`` from ``since_ms`` on."""
+
+    offsets: range
+    since_ms: int = 0
+
+
+class OlderRecords(NamedTuple):
+    """Records far older than the time, which a group reads because they come after its start.
 
     Attributes:
-        offset: the first record at or after the timestamp; None if there is none.
-        passed: offset and timestamp of a record before it that is dated ahead of those around it.
-        unordered: whether late and early records lie mixed. Then ``offset`` is Kafka's answer, before all late ones.
+        until: the offset from which the records have reached the time, by samples.
+        start_ms: the timestamp of the record at the start; None if the start is an older record itself.
+        on_time: the number of records before ``until`` that Sluice has seen dated at or after the time.
+    """
+
+    until: int
+    start_ms: int | None
+    on_time: int
+
+
+@dataclass(frozen=True)
+class TimeStart:
+    """The offset at which a consumer group starts for a time. Unlike a copy, it reads every record after that offset.
+
+    Attributes:
+        offset: None if all records are older.
+        deleted: set if deleted records may be of the time or later.
+        has_undated: whether Sluice has seen records without a timestamp before the first record of the time.
     """
 
     offset: int | None
-    passed: tuple[int, int] | None = None
-    unordered: bool = False
+    deleted: DeletedRecords | None = None
+    has_undated: bool = False
+    older: OlderRecords | None = None
 
 
-def find_time_start(stretch: RecordTimes, since_ms: int, end: int) -> TimeStart | None:
-    """Find the first record at or after ``since_ms``, skipping outliers dated ahead; None if more must be read.
-
-    ``end`` is the partition's end offset: a complete ``stretch`` that reaches it always gives an answer.
-    """
-    passed = None
-    for index, (offset, time_ms) in enumerate(zip(stretch.offsets, stretch.times_ms, strict=True)):
-        if time_ms < since_ms:
-            continue
-        following = stretch.times_ms[index + 1 : index + 1 + FOLLOWING]
-        if 2 * sum(after >= since_ms - DISORDER_MS for after in following) >= len(following):
-            return TimeStart(offset, passed)
-        passed = passed or (offset, time_ms)
-    return TimeStart(None, passed) if stretch.complete and stretch.end >= end else None
-
-
-def has_reached_time(stretch: RecordTimes, since_ms: int) -> bool:
-    """Whether most of these records have a timestamp at or after ``since_ms``."""
-    return bool(stretch.times_ms) and median_low(stretch.times_ms) >= since_ms
-
-
-def verify_time_start(found: int, start: TimeStart, since_ms: int, samples: Sequence[RecordTimes]) -> TimeStart:
-    """Return ``start``, or Kafka's answer (``found``) if ``samples`` between them reach ``since_ms`` too."""
-    mixed = any(has_reached_time(sample, since_ms) for sample in samples)
-    return TimeStart(found, unordered=True) if mixed else start
+def list_deleted_records(starts: Mapping[TopicPartition, TimeStart]) -> dict[TopicPartition, DeletedRecords]:
+    """The deleted records that a group may miss, by partition."""
+    return {place: start.deleted for place, start in starts.items() if start.deleted is not None}

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Iterable, Sequence
 from typing import Final
 
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.kafka.offset_at_time import include_undated_records
 from sluice.kafka.record_errors import DoubtError
 from sluice.kafka.records.batch import FRAME, FRAME_BYTES, NONE_PIPED
 from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
@@ -19,12 +20,14 @@ from sluice.kafka.wire.reading import (
     EARLIEST,
     LATEST,
     OFFSET_OUT_OF_RANGE,
+    BatchSampler,
     fetch_partitions,
     first_time,
     offset_at,
     offsets_for_time,
 )
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
+from sluice.plan.offset_at_time import TimeBounds
 from sluice.worker.errors import RangeLostError
 from sluice.worker.source import FetchedBatches, MissingOffsets, WantedBatches
 
@@ -100,9 +103,13 @@ class KafkaSource:
 
     async def first_offset(self, place: TopicPartition, from_ms: int | None = None) -> int | None:
         with as_session_errors():
-            if from_ms is None:
-                return await offset_at(self._cluster, place, EARLIEST)
-            return (await offsets_for_time(self._cluster, [place], from_ms)).get(place)
+            first = await offset_at(self._cluster, place, EARLIEST)
+            if from_ms is None or first is None:
+                return first
+            end = await offset_at(self._cluster, place, LATEST) or 0
+            bounds = TimeBounds.of(first, (await offsets_for_time(self._cluster, [place], from_ms)).get(place), end)
+            start = (await include_undated_records(BatchSampler(self._cluster).read_at, {place: bounds}))[place]
+            return start if start < end else None
 
     async def end_offset(self, place: TopicPartition) -> int:
         with as_session_errors():

@@ -178,7 +178,7 @@ async def test_records_that_expire_during_a_search_are_counted(searched: Searche
     assert (last.matches, last.read, last.deleted, last.complete) == (165, 165, 35, False)
     with pytest.raises(BrowseError, match="Kafka deleted offsets 0 to 34"):
         _ = [records async for records in read_records(session, topic, resolved.spans)]
-    assert "deleted the oldest records of partition 0" in (await resolve_range(session, topic, "10", None)).notes[0]
+    assert "the beginning of partition 0 is deleted" in (await resolve_range(session, topic, "10", None)).notes[0]
 
 
 async def test_a_topic_that_is_created_again_is_not_taken_for_the_old_one(searched: Searched) -> None:

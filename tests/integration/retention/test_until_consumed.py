@@ -61,6 +61,18 @@ async def write(kafka: KafkaCluster, topic: str, *ages_in_days: float, transacti
     await asyncio.to_thread(produce)
 
 
+async def write_undated(kafka: KafkaCluster, topic: str, count: int) -> None:
+    """Write records without a timestamp."""
+
+    def produce() -> None:
+        producer = Producer({"bootstrap.servers": kafka.bootstrap})
+        for _ in range(count):
+            producer.produce(topic, b"undated", timestamp=-1)
+        assert producer.flush(PATIENCE) == 0
+
+    await asyncio.to_thread(produce)
+
+
 async def kept(here: World, name: str, of: str = "standard", **rule: Any) -> Key:
     retention = {"class": of, "untilConsumedBy": {"groups": [name], "atMost": "7d", **rule}}
     key = await here.apply("Topic", name, {"replicas": 1, "retention": retention})
@@ -91,6 +103,18 @@ async def printed(here: World, kubeconfig: Path, command: str, *flags: str) -> s
     code, output, errors = await running
     assert (code, errors) == (0, "")
     return output
+
+
+async def test_consumed_records_without_a_timestamp_stay_and_the_condition_says_why(
+    here: World, quick: KafkaCluster
+) -> None:
+    key = await kept(here, "readings")
+    await write_undated(quick, "readings", 10)
+    await write(quick, "readings", 0)
+    await commit(here, "readings", 11)
+    await reconcile_until_message(here, key, KEPT, "In partition 0, records have no timestamp")
+    await here.settle(key)
+    assert await first(here, "readings") == 0
 
 
 async def test_old_records_stay_until_they_are_consumed_and_to_end_that_shows_its_effect(

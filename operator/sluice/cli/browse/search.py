@@ -84,6 +84,10 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         found = await resolve_range(
             session, topic, request.start, request.end, namespace=connected.namespace, read_to_end=request.read_to_end
         )
+        if found.expired:
+            from sluice.cli.browse.archive_note import add_archive_note  # late: it loads the models of all kinds
+
+            found = await add_archive_note(connected, found)
         schemas = await find_topic_schemas(connected.kube, connected.place)
         _note(*schemas.notes)
         if unseen := request.selection.describe_unseen_text(schemas.value):

@@ -13,6 +13,7 @@ from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.notices import notify_once
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.start_by_time import starts_by_time
+from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.bulk import call_each, confirm_unchanged
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError
@@ -34,11 +35,12 @@ from sluice.plan.group.start_positions import (
     kept_partitions,
     plan_start,
     update_started_topics,
-    warn_of_inexact_starts,
 )
 from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
+from sluice.plan.offset_at_time import list_deleted_records
 from sluice.plan.read_only import is_read_only
 from sluice.plan.replay.planning.plan_input import milliseconds
+from sluice.plan.start_warnings import warn_of_group_starts
 
 logger = logging.getLogger(__name__)
 
@@ -158,6 +160,9 @@ class GroupStarts:
             ends = await admin.latest_offsets(sorted(plan.at_time), topics)
             starts = await starts_by_time(admin, milliseconds(time), ends, topics)
             offsets |= {place: ends[place] if at.offset is None else at.offset for place, at in starts.items()}
-            if inexact := warn_of_inexact_starts(starts):
-                self._context.events.publish(group, "Warning", Reason.READY, "; ".join(inexact))
+            archive = await find_archive_with(self._context, self._cluster.key, topics, list_deleted_records(starts))
+            if warnings := warn_of_group_starts(starts, time, archive):
+                message = f"with spec.startPosition.time, {'; '.join(warnings)}"
+                notice = new_notice(Reason.INEXACT_START, message, self._context.clock(), loss=False)
+                await notify_once(self._context, group, notice)
         return offsets

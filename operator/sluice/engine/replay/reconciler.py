@@ -18,6 +18,7 @@ from sluice.engine.replay.cluster_stops import ClusterStop, RefusedNamespaces, s
 from sluice.engine.replay.clusters import connect_kafkas, worker_clusters
 from sluice.engine.replay.deleted_targets import find_deleted_target
 from sluice.engine.replay.identity import objects_of
+from sluice.engine.replay.rewind.in_range import keep_group_in_range
 from sluice.engine.replay.rewind.steps import (
     RewindSteps,
     approve_rewind,
@@ -163,7 +164,10 @@ class ReplayJobReconciler:
     async def _reconcile_rewind(self, job: ReplayJob) -> Outcome:
         job = await self._store(job, report_rewind_requests(job, self._context.clock()))
         if is_rewind_over(job):
-            return await self._expire(job)
+            expiry = await self._expire(job)
+            async with self._rewinds.turn(job):
+                next_check = await keep_group_in_range(self._context, job)
+            return Outcome(min(filter(None, (expiry.requeue_after, next_check)), default=None))
         async with self._rewinds.turn(job):
             if (stop := await stop_if_read_only(self._context, job)) is not None:
                 raise await self._store_stop(job, stop)

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import uuid
-from collections.abc import AsyncGenerator, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from kafka.protocol.consumer.offsets import ListOffsetsRequest
 
 from sluice.concurrent_tasks import run_concurrently
+from sluice.kafka.errors import ResultsByKey
 from sluice.kafka.record_errors import DeniedError
+from sluice.kafka.time_lookup import look_up_times
 from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
 from sluice.kafka.wire.connection import REQUEST_SECONDS, Connection
 from sluice.kafka.wire.fetch_produce import (
@@ -24,13 +26,14 @@ from sluice.kafka.wire.fetch_produce import (
     fetch_throttle,
 )
 from sluice.kafka.wire.incoming import Layout
-from sluice.plan.kafka_types import TopicPartition, kafka_uuid, partitions_by_topic
+from sluice.plan.kafka_types import OffsetAndTime, TopicPartition, kafka_uuid, partitions_by_topic
 
 OFFSET_OUT_OF_RANGE: Final = 1
 EARLIEST: Final = -2
 LATEST: Final = -1
-_NEWEST: Final = -3
-"""The record with the latest timestamp."""
+_SAMPLES_AT_ONCE: Final = 16
+_SAMPLE_WAIT_MS: Final = 2000
+_Result = TypeVar("_Result")
 
 
 @dataclass
@@ -146,14 +149,48 @@ async def list_offsets(
 async def offsets_for_time(
     cluster: BrokerConnections, places: Iterable[TopicPartition], time_ms: int
 ) -> dict[TopicPartition, int]:
-    """The offset before which all records are older, for the partitions that have a record of this time or later.
+    """The offset before which all dated records are older, in the partitions that have a record this late."""
 
-    It is 0 where Kafka finds none only because it searches a segment whose late records were deleted.
-    """
-    answers = await list_offsets(cluster, places, time_ms, stable=False)
-    found = {place: answer.offset for place, answer in answers.items() if answer.offset >= 0}
-    newest = await list_offsets(cluster, answers.keys() - found.keys(), _NEWEST, stable=False)
-    return found | {place: 0 for place, answer in newest.items() if answer.timestamp >= time_ms}
+    async def ask(times_ms: Mapping[TopicPartition, int]) -> ResultsByKey[TopicPartition, OffsetAndTime]:
+        found: dict[TopicPartition, OffsetAndTime] = {}
+        for time in set(times_ms.values()):
+            asked = [place for place in times_ms if times_ms[place] == time]
+            for place, answer in (await list_offsets(cluster, asked, time, stable=False)).items():
+                found[place] = OffsetAndTime(
+                    answer.offset if answer.offset >= 0 else None, answer.timestamp if answer.timestamp >= 0 else None
+                )
+        return ResultsByKey(found)
+
+    lookups = (await look_up_times(ask, dict.fromkeys(places, time_ms))).all()
+    return {place: lookup.offset for place, lookup in lookups.items() if lookup.offset is not None}
+
+
+class BatchSampler:
+    """Reads batches at single offsets, as the admin client does, but by connections that are open already."""
+
+    def __init__(self, brokers: BrokerConnections) -> None:
+        self._brokers, self._fetching = brokers, asyncio.Semaphore(_SAMPLES_AT_ONCE)
+
+    async def read_at(
+        self,
+        places: Sequence[tuple[TopicPartition, int]],
+        read: Callable[[tuple[TopicPartition, int], bytes | None], _Result],
+        size: int = 1,
+    ) -> list[_Result]:
+        """Results of ``read`` on ``size`` bytes, or one batch, from each offset on. It gets None for no batch."""
+
+        async def ask(place: TopicPartition, offset: int) -> _Result:
+            wanted = [(kafka_uuid(self._brokers.ids[place.topic]), [WantedPartition(place.partition, offset, size)])]
+            parts: list[FetchedPartition] = []
+            async with self._fetching:
+                while not parts:  # a broker that throttles answers without the partition
+                    connection = await self._brokers.broker(self._brokers.leader(place), "scan")
+                    parts = await fetch_partitions(connection, wanted, size, _SAMPLE_WAIT_MS)
+            if parts[0].error != OFFSET_OUT_OF_RANGE:
+                raise_session_error(parts[0].error, f"fetching {place}")
+            return read((place, offset), bytes(parts[0].records) or None)
+
+        return list(await run_concurrently(*(ask(*at) for at in places)))
 
 
 async def _ask(cluster: BrokerConnections, place: TopicPartition, time_ms: int) -> Any:

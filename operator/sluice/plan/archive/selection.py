@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from sluice.api.archive import ArchiveSpec
 from sluice.api.kubernetes import LabelSelector
-from sluice.api.objects import Body, Cluster, key_of
+from sluice.api.objects import Archive, Body, Cluster, key_of
 from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace, find_owners, name_in_kafka
@@ -108,6 +108,16 @@ def select_topics(
             names[topic.id] = name
             inherited.append(name)
     return ArchiveSelection(names, left_out, [topic.id for topic in in_kafka.values()], inherited)
+
+
+def may_have_records(archive: Archive, topic: str, labels: Mapping[str, str], since_ms: int | None) -> bool:
+    """Whether an Archive selects a topic, and has a restore point that is at least as late as ``since_ms``."""
+    wanted, point = archive.spec.topics, archive.status.restore_point
+    is_named = topic in wanted.names or topic.startswith(tuple(wanted.prefixes))
+    is_selected = wanted.all or is_named or matches_labels(wanted.selector, labels)
+    if not is_selected or point is None or topic in archive.status.left_out_for_at_most:
+        return False
+    return point.timestamp() * 1000 >= (since_ms or 0)
 
 
 def matches_labels(selector: LabelSelector | None, labels: Mapping[str, str]) -> bool:

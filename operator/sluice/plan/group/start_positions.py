@@ -8,11 +8,8 @@ from typing import Any
 
 from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.objects import Cluster, ConsumerGroup
-from sluice.plan.group.snapshot import describe_partitions
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, shared_partition
-from sluice.plan.offset_at_time import TimeStart
 from sluice.plan.ownership import is_status_of_kafka, name_in_kafka
-from sluice.plan.times import format_day
 
 
 def group_id(group: ConsumerGroup) -> str:
@@ -173,21 +170,3 @@ def update_started_topics(
     seen = {**before.unstarted, **{name: topics[name].id for name in known}}
     unstarted = {name: seen[name] for name in sorted(names) if name in seen and name not in ids}
     return KnownTopics(dict(sorted(ids.items())), dict(sorted(partitions.items())), unstarted)
-
-
-def warn_of_inexact_starts(starts: Mapping[TopicPartition, TimeStart]) -> list[str]:
-    """Warnings about partitions in which no offset separates the records before a time from the later ones."""
-    warnings = []
-    if mixed := sorted(place for place, start in starts.items() if start.unordered):
-        warnings.append(
-            f"records in {describe_partitions(mixed)} aren't in order of time: the group starts at the first record of "
-            "that time, and may also read earlier records that come after it"
-        )
-    if ahead := sorted(place for place, start in starts.items() if start.passed is not None):
-        offset, time_ms = starts[ahead[0]].passed or (0, 0)
-        have = "has a record" if len(ahead) == 1 else "have records"
-        warnings.append(
-            f"{describe_partitions(ahead)} {have} dated ahead of the records around (offset {offset} of {ahead[0]}: "
-            f"{format_day(time_ms)}): the group starts where the other records reach that time"
-        )
-    return warnings

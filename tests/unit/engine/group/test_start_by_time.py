@@ -1,17 +1,24 @@
-"""Where a group starts for a time, on partitions with markers, backfills and records dated ahead."""
+"""Where a group starts for a time, on partitions with markers, backfills, undated records and records dated ahead."""
 
 from __future__ import annotations
 
-import pytest
+from datetime import UTC, datetime
 
-from sluice.engine.group import start_by_time
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
 from sluice.engine.group.start_by_time import starts_by_time
-from sluice.plan.offset_at_time import DISORDER_MS, TimeStart
+from sluice.kafka import offset_at_time
+from sluice.plan.offset_at_time import DISORDER_MS, DeletedRecords, OlderRecords, TimeStart
+from sluice.plan.start_warnings import warn_of_group_starts
+from tests.simulation.subjects.starts.rules import LogEntry, PartitionLog, list_broken_rules
 from tests.unit.engine.replay.planning.test_range_end import PLACE, make_log_world
 from tests.unit.engine.world import World
 
 DAY = 24 * DISORDER_MS
 NOW = 400 * DAY
+UNDATED = -1
 
 
 async def find_start(world: World, since_ms: int) -> TimeStart:
@@ -19,41 +26,91 @@ async def find_start(world: World, since_ms: int) -> TimeStart:
     return (await starts_by_time(admin, since_ms, {PLACE: world.log.end}, await admin.describe_topics()))[PLACE]
 
 
-@pytest.fixture(params=[1024 * 1024, 1], ids=["one look", "a search"])
-def look(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int:
-    """How much is read at once: all of the partition, or a batch."""
-    monkeypatch.setattr(start_by_time, "_FETCH_BYTES", request.param)
-    monkeypatch.setattr(start_by_time, "_PROBE", min(request.param, 500))
-    return int(request.param)
+def describe(start: TimeStart, since_ms: int) -> str:
+    return "; ".join(warn_of_group_starts({PLACE: start}, datetime.fromtimestamp(since_ms / 1000, UTC), None))
 
 
-@pytest.mark.usefixtures("look")
-async def test_markers_of_a_copy_are_passed_over() -> None:
-    world = make_log_world(*(entry for day in range(300) for entry in ([day * DAY], None)), now=NOW)
-    assert (await find_start(world, 200 * DAY)).offset == 400
-    assert (await find_start(world, 200 * DAY - 1)).offset == 400
+def make_world(*entries: list[int] | None, segment: int) -> World:
+    """A fetch ends with its segment, so small segments stand for a partition that is too large to be read at once."""
+    world = make_log_world(*entries, now=NOW)
+    world.log.segment_starts = [batch.base for batch in world.log.batches[::segment]] or [0]
+    return world
+
+
+SEGMENTS = pytest.mark.parametrize("segment", [1000, 7], ids=["one fetch", "many fetches"])
+
+
+@SEGMENTS
+async def test_markers_of_a_copy_are_passed_over(segment: int) -> None:
+    world = make_world(*(entry for day in range(300) for entry in ([day * DAY], None)), segment=segment)
+    assert await find_start(world, 200 * DAY) == await find_start(world, 200 * DAY - 1) == TimeStart(400)
     assert await find_start(world, 300 * DAY) == TimeStart(None), "all records are earlier, though the markers aren't"
 
 
-@pytest.mark.usefixtures("look")
-async def test_a_record_dated_ahead_is_passed_over_and_named() -> None:
-    world = make_log_world([0], [NOW], *([day * DAY] for day in range(300)), now=NOW)
-    assert await find_start(world, 200 * DAY) == TimeStart(202, passed=(1, NOW))
+async def test_where_a_marker_is_too_far_before_the_time_the_group_starts_early_and_learns_the_offset(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(offset_at_time, "_SCANS", 2)
+    world = make_world(*(entry for day in range(300) for entry in ([day * DAY], None)), segment=10)
+    assert await find_start(world, 200 * DAY) == TimeStart(30, older=OlderRecords(400, None, 0))
 
 
-@pytest.mark.usefixtures("look")
-async def test_in_order_it_is_the_first_record_of_the_time() -> None:
-    world = make_log_world(*([day * DAY, day * DAY + 1] for day in range(300)), now=NOW)
+@SEGMENTS
+async def test_the_group_starts_at_a_record_dated_ahead_and_learns_the_offset_that_avoids_it(segment: int) -> None:
+    world = make_world([0], [NOW], *([day * DAY] for day in range(300)), segment=segment)
+    start = await find_start(world, 200 * DAY)
+    assert start == TimeStart(1, older=OlderRecords(202, NOW, 1))
+    assert describe(start, 200 * DAY) == (
+        "in orders-0, records aren't in order of time: the group starts at offset 1 (dated 1971-02-05T00:00:00Z, far"
+        " ahead of records after it), and so reads 201 offsets that include older records. To avoid that, rewind this"
+        " partition to offset 202, which skips all of them, although at least 1 record is dated at or after the time"
+    )
+
+
+async def test_live_records_among_a_backfill_are_read_and_the_advice_counts_them() -> None:
+    world = make_world(*(entry for _ in range(30) for entry in ([DAY] * 20, [NOW])), [NOW], segment=1000)
+    assert await find_start(world, NOW - 1) == TimeStart(20, older=OlderRecords(629, NOW, 29))
+
+
+@SEGMENTS
+async def test_in_order_it_is_the_first_record_of_the_time(segment: int) -> None:
+    world = make_world(*([day * DAY, day * DAY + 1] for day in range(300)), segment=segment)
     assert await find_start(world, 200 * DAY) == TimeStart(400)
     assert await find_start(world, 200 * DAY + 1) == TimeStart(401)
     assert await find_start(world, 0) == await find_start(world, -DAY) == TimeStart(0), "no record is earlier than 1970"
 
 
-async def test_where_late_and_early_records_lie_mixed_nothing_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(start_by_time, "_FETCH_BYTES", 1)
-    monkeypatch.setattr(start_by_time, "_PROBE", 1)
-    backfill, live = [[day * DAY] for day in range(300)], [[300 * DAY]] * 100
-    world = make_log_world([NOW], *backfill[:100], *live, *backfill, now=NOW)
-    start = await find_start(world, 250 * DAY)
-    assert start.offset is not None
-    assert start.offset <= 101
+@SEGMENTS
+async def test_the_group_starts_before_undated_records_that_may_be_of_the_time(segment: int) -> None:
+    world = make_world(*[[DAY]] * 50, *[[UNDATED]] * 100, [NOW], segment=segment)
+    assert await find_start(world, 2 * DAY) == TimeStart(50, has_undated=True)
+    assert await find_start(make_world(*[[UNDATED]] * 20, segment=segment), DAY) == TimeStart(0, has_undated=True)
+
+
+async def test_a_gap_that_compaction_has_left_is_no_undated_record() -> None:
+    world = make_world(*[[DAY]] * 10, [NOW], segment=1000)
+    del world.log.batches[5:10]
+    assert await find_start(world, 2 * DAY) == TimeStart(10)
+
+
+async def test_a_deleted_beginning_is_noticed_behind_a_gap_that_compaction_has_left() -> None:
+    world = make_world(*[[NOW]] * 10, segment=1000)
+    world.log.move_start(2, "DeleteRecords")
+    del world.log.batches[:5]
+    assert await find_start(world, DAY) == TimeStart(5, DeletedRecords(range(2), DAY))
+
+
+BATCHES = st.lists(st.sampled_from([UNDATED, DAY, 10 * DAY - 1, 10 * DAY, 20 * DAY]), min_size=1, max_size=3)
+
+
+@given(st.lists(st.none() | BATCHES, max_size=12), st.integers(0, 6), st.sampled_from([1, 2, 1000]))
+async def test_any_partition_follows_the_rule(entries: list[list[int] | None], deleted: int, segment: int) -> None:
+    world = make_world(*entries, segment=segment)
+    logged = [LogEntry(r.offset, r.timestamp, batch.control) for batch in world.log.batches for r in batch.records]
+    world.log.move_start(min(deleted, world.log.end), "DeleteRecords")
+    start = await find_start(world, 10 * DAY)
+    log, offset = (
+        PartitionLog(str(PLACE), logged, world.log.start),
+        world.log.end if start.offset is None else start.offset,
+    )
+    assert list(list_broken_rules(log, 10 * DAY, offset, describe(start, 10 * DAY))) == []

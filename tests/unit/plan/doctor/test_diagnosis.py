@@ -167,6 +167,7 @@ class TestObjects:
             "StrayFolders",
             "FactsLost",
             "StartNotSet",
+            "InexactStart",
             "NoOffset",
             "TopicsNotListed",
             "NotRecorded",

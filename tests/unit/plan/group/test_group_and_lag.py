@@ -15,10 +15,8 @@ from sluice.plan.group.start_positions import (
     plan_start,
     read_started_topics,
     update_started_topics,
-    warn_of_inexact_starts,
 )
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeStart
 
 A0, A1, B0 = TopicPartition("a", 0), TopicPartition("a", 1), TopicPartition("b", 0)
 
@@ -214,12 +212,3 @@ def test_a_position_out_of_range_is_told_by_a_reason_of_its_own() -> None:
     verdict = assess_lag(OBJECTIVE, {A0: Lag(None, None, in_range=False), A1: Lag(None, None)})
     assert (verdict.within, verdict.reason) == (None, Reason.POSITION_OUT_OF_RANGE)
     assert "topic a" in verdict.message
-
-
-def test_a_start_that_is_not_exact_is_told() -> None:
-    assert warn_of_inexact_starts({A0: TimeStart(5), A1: TimeStart(None)}) == []
-    mixed, ahead = warn_of_inexact_starts(
-        {A0: TimeStart(5, unordered=True), A1: TimeStart(9, passed=(2, 1_924_992_000_000))}
-    )
-    assert mixed.startswith(f"records in {A0} aren't in order of time")
-    assert f"{A1} has a record dated ahead of the records around (offset 2 of {A1}: 2031-01-01)" in ahead

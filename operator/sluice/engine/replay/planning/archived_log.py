@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
@@ -13,6 +13,7 @@ from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import LATEST
+from sluice.kafka.offset_at_time import PartitionOffset
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import FRAME, RecordBatch, split_batches
@@ -21,6 +22,7 @@ from sluice.kafka.records.records import each_record
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.group.lag import BatchTime
 from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
+from sluice.plan.offset_at_time import RecordTimes
 from sluice.plan.replay.planning.range_end import RangeTail
 
 if TYPE_CHECKING:
@@ -87,6 +89,19 @@ class ArchivedLog:
     async def committed_batches_at(self, places: Sequence[tuple[TopicPartition, int]]) -> list[bytes | None]:
         """The batch at each offset, or one that follows closely, without erased records; None where there is none."""
         return await run_concurrently(*(self._read_sample(*at) for at in places))
+
+    async def read_at(
+        self,
+        places: Sequence[PartitionOffset],
+        read: Callable[[PartitionOffset, bytes | None], RecordTimes | None],
+        _size: int,
+    ) -> list[RecordTimes | None]:
+        """Results of ``read`` on one batch at each offset."""
+
+        async def read_one(at: PartitionOffset) -> RecordTimes | None:
+            return read(at, await self._read_sample(*at))
+
+        return await run_concurrently(*map(read_one, places))
 
     async def read_range_ends(
         self, ends: Mapping[TopicPartition, EndCandidate], beside: int

@@ -15,7 +15,7 @@ from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.changed_spec import add_waiting_start, subtract_earlier_copies, take_over_ranges
 from sluice.engine.replay.planning.delivery import find_declared_delivery
 from sluice.engine.replay.planning.live_writers import has_new_writes
-from sluice.engine.replay.planning.observation import known_snapshots, observe_replay
+from sluice.engine.replay.planning.observation import add_archive_with_deleted, known_snapshots, observe_replay
 from sluice.engine.replay.planning.residency import boundary_of
 from sluice.engine.replay.planning.schemas import schemas_of, shares_registry
 from sluice.engine.runtime import conditions
@@ -103,6 +103,8 @@ async def _observe_sources(
         observation = await observe_replay(kafkas, part, notes, now, known, len(parts), own, archived)
         if archived is not None and not is_frozen:  # afterwards, so that no election precedes the range unseen
             await require_same_log(kafkas, archived, observation.partitions)
+        if archived is None:
+            observation = await add_archive_with_deleted(context, part, observation, now)
         keep_ms = trim_delay_ms(observation.target.id, context.index.list("Topic"))
         schemas = await schemas_of(context, part, everywhere=everywhere)
         boundary = boundary_of(context, part, everywhere=everywhere, unknown=archived.regions if archived else None)

@@ -4,27 +4,32 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from typing import Final
 
-from sluice.api.objects import ReplayJob
+from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.engine.replay.archive import OpenedSource
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.archived_log import ArchivedLog
 from sluice.engine.replay.planning.live_writers import live_writers
+from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.reconciler import Context
 from sluice.journal.group_snapshots import SnapshotTopic
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindLedger
 from sluice.journal.snapshot_lookup import look_up_snapshots
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
+from sluice.kafka.offset_at_time import find_undated_partitions
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.offset_at_time import TimeBounds
 from sluice.plan.replay.planning.frozen_plan import lookup_times, requested_range
 from sluice.plan.replay.planning.plan_input import (
     NO_LIMIT,
@@ -37,6 +42,7 @@ from sluice.plan.replay.planning.plan_input import (
     timestamp_limit,
 )
 from sluice.plan.replay.planning.range import AskedBounds, explain_refused_range, partition_numbers, range_snapshots
+from sluice.plan.replay.planning.range_and_target_warnings import find_deleted_records
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
@@ -130,6 +136,14 @@ async def _describe_origins(
     return origins
 
 
+async def add_archive_with_deleted(context: Context, job: ReplayJob, observed: PlanInput, now: datetime) -> PlanInput:
+    """Name an Archive that has the beginning of the range, if Kafka has deleted it."""
+    asked = {number: requested_range(job.spec, number, now, observed.snapshots) for number in observed.partitions}
+    cluster, topics = cluster_key(job.spec.cluster_ref, job.namespace), {observed.source.name: observed.source}
+    archive = await find_archive_with(context, cluster, topics, find_deleted_records(asked, observed))
+    return replace(observed, archive_with_deleted=archive)
+
+
 async def _count_scanned_offsets(
     admin: KafkaAdmin, spec: ReplayJobSpec, target: TopicDescription, asked: Mapping[TopicPartition, AskedBounds]
 ) -> Mapping[int, int]:
@@ -221,6 +235,9 @@ async def _observe_partitions(
     # In a compacted log, the first record may lie behind the first offset.
     trimmed = [p for p, (since, _) in times.items() if since is not None and 0 < earliest[p] < (starts[p].offset or 0)]
     first_dated = await admin.offsets_for_times(dict.fromkeys(trimmed, 0)) if trimmed else {}
+    timed = [place for place, (since, _) in times.items() if since is not None]
+    bounds_at_time = {p: TimeBounds.of(earliest[p], starts[p].offset, stable[p]) for p in timed}
+    undated = await find_undated_partitions(admin.read_at, bounds_at_time)
     return {
         place.partition: SourcePartition(
             earliest=earliest[place],
@@ -232,6 +249,7 @@ async def _observe_partitions(
             first_ms=first[place].timestamp_ms if place in first else None,
             first_dated=first_dated[place].offset if place in first_dated else None,
             future=future[place].offset if place in future else None,
+            has_undated=place in undated,
         )
         for place in wanted
     }

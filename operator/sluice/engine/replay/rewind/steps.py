@@ -25,6 +25,7 @@ from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.control import report_requests
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
+from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.tenants import find_tenant_error
@@ -56,6 +57,7 @@ from sluice.plan.replay.rewind.new_positions import (
     partition_exists,
     rewind_partitions,
     rewind_status,
+    untouched_partitions,
 )
 from sluice.plan.replay.rewind.reports import (
     BUSY_SECONDS,
@@ -209,8 +211,8 @@ class RewindSteps:
         snapshot = await self._find_snapshot(job, admin, ledger)
         if isinstance(snapshot, NoSnapshot):
             return report_rewind_refused(job, snapshot.why)
-        await require_visible(self._context, admin, job)
-        observed = await observe_rewind(admin, rewind, found.positions, snapshot, times=False)
+        declared = list_declared_topics(self._context, job)
+        observed = await observe_rewind(admin, rewind, found.positions, snapshot, declared, times=False)
         if (why := new_positions.explain_refused_rewind(rewind, observed)) is not None:
             return report_rewind_refused(
                 job, why + ("" if observed.positions else describe_mistaken_name(self._context, job))
@@ -223,8 +225,11 @@ class RewindSteps:
         plan = _find_current_plan(entry, RewindState.PLANNED, observed)
         if plan is None:
             if rewind.to.time is not None:
-                observed = await observe_rewind(admin, rewind, found.positions, snapshot)
-            planned = new_positions.plan_rewind(rewind, job.name, observed, now)
+                observed = await observe_rewind(admin, rewind, found.positions, snapshot, declared)
+            cluster = cluster_key(job.spec.cluster_ref, job.namespace)
+            deleted = new_positions.find_deleted_records(rewind, observed)
+            archive = await find_archive_with(self._context, cluster, observed.topics, deleted)
+            planned = new_positions.plan_rewind(rewind, job.name, replace(observed, archive=archive), now)
             if planned.plan is None:
                 return report_rewind_refused(job, planned.refusal or "")
             plan = planned.plan
@@ -317,16 +322,12 @@ def explain_foreign_group(context: Context, job: ReplayJob) -> str | None:
     return f"group {group} belongs to {owner}: only a ReplayJob of namespace {owner.namespace} may move its positions"
 
 
-async def require_visible(context: Context, admin: KafkaAdmin, job: ReplayJob) -> None:
-    """Raise KafkaRefusedError if Sluice may not describe a topic of the Rewind's ConsumerGroup.
-
-    Kafka would silently leave that topic out of the group's offsets.
-    """
+def list_declared_topics(context: Context, job: ReplayJob) -> set[str]:
+    """The topics that the ConsumerGroup of a Rewind's group lists."""
     cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
     bodies = context.index.claiming(cluster.key, _CLAIMS, [job.spec.rewind.group])
     own = [body for body in bodies if body["metadata"]["namespace"] == job.namespace]
-    if not job.spec.rewind.topics and (names := {name for body in own for name in body["spec"].get("topics") or ()}):
-        await admin.describe_topics(sorted(names))
+    return {name for body in own for name in body["spec"].get("topics") or ()}
 
 
 def describe_mistaken_name(context: Context, job: ReplayJob) -> str:
@@ -338,16 +339,28 @@ def describe_mistaken_name(context: Context, job: ReplayJob) -> str:
 
 
 async def observe_rewind(
-    admin: KafkaAdmin, rewind: Rewind, positions: Positions, snapshot: Snapshot | None, *, times: bool = True
+    admin: KafkaAdmin,
+    rewind: Rewind,
+    positions: Positions,
+    snapshot: Snapshot | None,
+    declared: Iterable[str] = (),
+    *,
+    times: bool = True,
 ) -> RewindInput:
-    """Observe a group and its partitions for a plan. Without ``times`` no records are read: enough for a check."""
+    """Observe a group and its partitions for a plan. Without ``times`` no records are read: enough for a check.
+
+    Raises:
+        KafkaRefusedError: Sluice may not describe a topic that the Rewind names, or else one that is ``declared`` in
+            the ConsumerGroup. Kafka silently leaves such a topic out of the group's offsets.
+    """
     names = {place.topic for place in (*positions, *(snapshot.positions if snapshot else ()))}
 
     def places(topics: Topics) -> Sequence[TopicPartition]:
-        return rewind_partitions(rewind, positions, snapshot, topics)
+        untouched = untouched_partitions(rewind, positions, snapshot, topics)
+        return [*rewind_partitions(rewind, positions, snapshot, topics), *untouched]
 
     time_ms = None if rewind.to.time is None or not times else milliseconds(rewind.to.time)
-    named = names | {topic.topic for topic in rewind.topics}
+    named = names | ({topic.topic for topic in rewind.topics} or set(declared))
     return await _observe(admin, rewind.group, positions, named, places, time_ms, snapshot)
 
 

@@ -65,6 +65,7 @@ class SourcePartition:
         tail: the end of a range by time; None if the partition is read to its end.
         oldest_ms: the timestamp of the range's first record.
         first_ms: the timestamp of the partition's first record; set only if no record is as late as the range.
+        has_undated: whether Sluice has seen records without a timestamp; set only if the range starts at a time.
         future: the offset of the first record whose timestamp is too far ahead for the target.
         redriven: the offset up to which other Redrives have read; set only if the range starts there.
         first_dated: the offset of the first record with a timestamp; set only if earlier records were deleted, and
@@ -81,6 +82,7 @@ class SourcePartition:
     future: int | None = None
     redriven: int | None = None
     first_dated: int | None = None
+    has_undated: bool = False
 
 
 @dataclass(frozen=True)
@@ -173,6 +175,8 @@ class PlanInput:
     shared_registry: bool = True
     """Whether schema ids are known to mean the same in the source's and the target's cluster."""
 
+    archive_with_deleted: str | None = None
+    """An Archive that has records of the range which Kafka has deleted."""
     archived: SourceInArchive | None = None
     """Set if ``source`` and ``partitions`` are those of an archive, joined with the live log."""
 

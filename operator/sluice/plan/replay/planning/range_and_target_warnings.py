@@ -9,6 +9,8 @@ from typing import Final
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.group.dead_letters import LEFT_UNROUTABLE
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_at_time import DeletedRecords, TimeBounds
 from sluice.plan.replay.planning.plan_input import (
     OpenTransaction,
     PlanInput,
@@ -18,13 +20,13 @@ from sluice.plan.replay.planning.plan_input import (
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.selection import selects_only_keyed
+from sluice.plan.start_warnings import DELETED, UNDATED, UNORDERED, warn_of_deleted_start, warn_of_undated_range
 from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration, format_day, format_rfc3339, guess_time, to_utc
 
 Ranges = Mapping[int, tuple[int, int]]
 """Start and end by partition."""
 _MOST_NAMED: Final = 5
-_DELETED: Final = "is deleted"
 _ENDS: Final = "the range ends where"
 _BEHIND_TRANSACTIONS: Final = "records after the last stable offset are not replayed"
 _VANISHES: Final = "it deletes them at its next retention check"
@@ -35,7 +37,8 @@ NOT_READ: Final = "which this replay doesn't read"
 CURTAILED: Final = {
     _BEHIND_TRANSACTIONS: "records behind transactions that were open when the range was frozen were left out",
     _ENDS: "the range reaches beyond the end that its partitions had when the plan was made",
-    _DELETED: "the beginning of the range was already deleted",
+    DELETED: "the beginning of the range was already deleted",
+    UNDATED: "records without a timestamp may have been left out",
     ARCHIVE_LACKS: "the archive lacks a part of the range",
     NOT_READ: "the range reaches into another topic of the same name, which wasn't read",
 }
@@ -44,9 +47,7 @@ NOTHING: Final = "no record lies in the range"
 _NONE: Final = "records, but none in the range"
 _NO_OFFSET: Final = "there is no offset"
 _UNREAD: Final = "nothing is read from"
-_DISORDER: Final = "records aren't in order of time"
-_UNDATED: Final = "records have no timestamp"
-_OF_THE_RANGE: Final = (_UNDATED, *CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, _DISORDER)
+_OF_THE_RANGE: Final = (*CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, UNORDERED)
 """Phrases that identify the warnings about a range."""
 _JANUARY_1970_MS: Final = 31 * 86_400_000
 _MANY: Final = 1_000_000
@@ -56,23 +57,14 @@ _MANY: Final = 1_000_000
 def range_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, now: datetime) -> list[str]:
     """Warnings that the range is shorter than requested."""
     messages = []
-    # Waiting dead letters begin at 0 if no Redrive has read any: nobody has asked for that offset.
-    starts = {n: start for n, one in asked.items() if (start := one.from_offset) or (start == 0 and not one.waiting)}
-    gone = [n for n, start in starts.items() if start < observed.partitions[n].earliest]
-    if gone:
-        least = min(starts[n] for n in gone)
-        messages.append(
-            f"the range begins at offset {least}, but {_name_partitions(gone, 'begin')} later: what was"
-            f" before {_DELETED}"
-        )
-    since = {
-        n: time for n, bounds in asked.items() if (time := bounds.from_time) and _begins_later(observed.partitions[n])
-    }
-    if since:
-        oldest = _format_second(min(since.values()))
-        messages.append(
-            f"the range begins at {oldest}, but the beginning of {_name_partitions(list(since))} {_DELETED}"
-        )
+    deleted = [place.partition for place in find_deleted_records(asked, observed)]
+    offsets = {n: offset for n in deleted if (offset := asked[n].from_offset) is not None}
+    times = {n: time for n in deleted if (time := asked[n].from_time) is not None}
+    archive = observed.archive_with_deleted
+    if offsets:
+        messages.append(warn_of_deleted_start(min(offsets.values()), _name_partitions(list(offsets)), archive))
+    if times:
+        messages.append(warn_of_deleted_start(min(times.values()), _name_partitions(list(times)), archive))
     ends = {n: end for n, bounds in asked.items() if (end := bounds.to_offset) is not None}
     short = [n for n, end in ends.items() if observed.partitions[n].stable < end]
     if short:
@@ -86,11 +78,20 @@ def range_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, now: d
     return messages
 
 
-def _begins_later(partition: SourcePartition) -> bool:
-    """Whether a partition's first records were deleted, and no remaining one shows that they were before the range."""
-    if partition.from_time is None:
-        return 0 < partition.earliest == partition.stable
-    return partition.earliest > 0 and partition.from_time in (partition.earliest, partition.first_dated)
+def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) -> dict[TopicPartition, DeletedRecords]:
+    """The records at the beginning of the range that Kafka has deleted, or may have."""
+    deleted = {}
+    for number, bounds in asked.items():
+        place, partition = TopicPartition(observed.source.name, number), observed.partitions[number]
+        if bounds.from_time is not None:
+            at_time = TimeBounds.of(partition.earliest, partition.from_time, partition.stable)
+            if at_time.is_beginning_deleted(partition.first_dated):
+                deleted[place] = DeletedRecords(range(partition.earliest), milliseconds(bounds.from_time))
+        elif bounds.from_offset is not None and bounds.from_offset < partition.earliest:
+            # Waiting dead letters begin at 0 if no Redrive has read any: nobody has asked for that offset.
+            if bounds.from_offset > 0 or not bounds.waiting:
+                deleted[place] = DeletedRecords(range(bounds.from_offset, partition.earliest))
+    return deleted
 
 
 def describe_curtailed_range(plan: ReplayPlan) -> str | None:
@@ -240,8 +241,9 @@ def shortfall_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, ra
         messages.extend(f"{NOTHING}: {_explain_empty_range(asked[number], partitions[number])}" for number in empty[:1])
     elif unexpected := [str(number) for number in empty if not asked[number].waiting]:
         messages.append(f"{name_items('partition', unexpected, 'have')} {_NONE}")
-    if len(empty) < len(filled) and (undated := [str(n) for n in empty if _begins_undated(partitions[n])]):
-        messages.append(f"in {name_items('partition', undated)}, {_UNDATED}: a range by time leaves them out")
+    undated = [number for number, partition in partitions.items() if partition.has_undated]
+    if undated and not any(UNDATED in message for message in messages):
+        messages.append(warn_of_undated_range(_name_partitions(undated)))
     messages += dict.fromkeys(
         message for number, bounds in asked.items() for message in _warn_of_times_as_offsets(bounds, partitions[number])
     )
@@ -285,7 +287,7 @@ def _explain_empty_range(asked: AskedBounds, partition: SourcePartition) -> str:
             return "earlier Redrives have read all dead letters"
         return f"it starts at offset {asked.from_offset}, and the partition ends at {partition.stable}"
     if asked.from_time is not None and _begins_undated(partition):
-        return f"{_UNDATED}, and none is at or after {format_rfc3339(to_utc(asked.from_time))}: set a range by offsets"
+        return f"{UNDATED}, and none is at or after {format_rfc3339(to_utc(asked.from_time))}: set a range by offsets"
     if asked.from_time is not None and partition.from_time is None:
         since = format_rfc3339(to_utc(asked.from_time))
         return f"every record is earlier than {since}{_guess_seconds(partition.first_ms)}"
@@ -342,7 +344,7 @@ def _warn_of_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ran
         )
     if long:
         messages.append(
-            f"{_DISORDER}, so everything after the start is read in {long[0]}{_count_others(long)}; set an end by "
+            f"{UNORDERED}, so everything after the start is read in {long[0]}{_count_others(long)}; set an end by "
             "offset to read less"
         )
     return messages

@@ -21,9 +21,10 @@ from sluice.plan.group.snapshot_choice import (
     refuse_unknown_snapshot,
     requires_all_records,
 )
-from sluice.plan.group.start_positions import warn_of_inexact_starts
+from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import TimeStart
+from sluice.plan.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
+from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_group_starts
 from sluice.plan.text import format_count
 from sluice.plan.times import format_rfc3339, guess_time, to_utc
 
@@ -51,7 +52,11 @@ class PartitionBounds:
 
 @dataclass(frozen=True)
 class RewindInput:
-    """The observed group and topics for a Rewind's plan; ``bounds`` covers the partitions of `rewind_partitions`."""
+    """The observed group and topics for a Rewind's plan.
+
+    ``bounds`` covers the partitions of `rewind_partitions` and `untouched_partitions`. ``archive`` has records at the
+    goal that Kafka has deleted.
+    """
 
     group: GroupDescription
     members: tuple[GroupMember, ...]
@@ -59,6 +64,7 @@ class RewindInput:
     topics: Topics
     bounds: Mapping[TopicPartition, PartitionBounds]
     snapshot: Snapshot | None = None
+    archive: str | None = None
 
 
 @dataclass(frozen=True)
@@ -175,6 +181,28 @@ def rewind_partitions(
     return _keep_meant(rewind, (place for place in has if partition_exists(place, topics)))
 
 
+def untouched_partitions(
+    rewind: Rewind, positions: Positions, snapshot: Snapshot | None, topics: Topics
+) -> list[TopicPartition]:
+    """The partitions that a Rewind covers, but in which there is no offset to move."""
+    has = {*positions, *(snapshot.positions if snapshot is not None else ())}
+    return _keep_meant(rewind, (place for place in partitions_of(topics, topics) if place not in has))
+
+
+def find_deleted_records(rewind: Rewind, observed: RewindInput) -> dict[TopicPartition, DeletedRecords]:
+    """The records from a Rewind's goal on that Kafka has deleted, or may have."""
+    places = rewind_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    if rewind.to.time is not None:
+        return list_deleted_records(_starts_at_time(observed, places))
+    goals = {place: max(0, _find_goal(rewind, place, observed)[0] or 0) for place in places}
+    missing = {place: range(goal, observed.bounds[place].start) for place, goal in goals.items()}
+    return {place: DeletedRecords(offsets) for place, offsets in missing.items() if offsets}
+
+
+def _starts_at_time(observed: RewindInput, places: Iterable[TopicPartition]) -> dict[TopicPartition, TimeStart]:
+    return {place: start for place in places if (start := observed.bounds[place].at_time) is not None}
+
+
 def _keep_meant(rewind: Rewind, places: Iterable[TopicPartition]) -> list[TopicPartition]:
     """The partitions that a Rewind names; if it names none, all but those of Kafka Streams' internal topics."""
     named = {topic.topic: topic.partitions for topic in rewind.topics}
@@ -273,8 +301,9 @@ def plan_rewind(rewind: Rewind, job: str, observed: RewindInput, now: datetime) 
     at = rewind.to.snapshot_at
     warnings = [
         *([describe_chosen_snapshot(observed.snapshot, at.time)] if at and observed.snapshot else []),
+        *_warn_of_start(rewind, observed, places),
         *_warn_of_ends(rewind, notes),
-        *warn_of_inexact_starts({p: start for p in places if (start := observed.bounds[p].at_time) is not None}),
+        *_warn_of_untouched(rewind, observed),
         *_warnings(rewind, observed, places),
         *_warn_of_skips(notes, back=back),
     ]
@@ -366,8 +395,10 @@ def _choose_offset(rewind: Rewind, place: TopicPartition, observed: RewindInput,
             notes.skipped[place.topic] += after - unread
     if sent_to is None:
         notes.ends[_End.TOO_LATE].append(place)
-    elif sent_to != after:
-        notes.ends[_End.STARTS_LATER if sent_to < after else _End.ENDS_BEFORE].append(place)
+    elif sent_to > after:
+        notes.ends[_End.ENDS_BEFORE].append(place)
+    elif sent_to < after == 0:  # a later first offset means deleted records, which have their own warning
+        notes.ends[_End.STARTS_LATER].append(place)
     return after
 
 
@@ -388,6 +419,36 @@ def _find_goal(rewind: Rewind, place: TopicPartition, observed: RewindInput) -> 
     if observed.snapshot is not None:
         return observed.snapshot.positions[place], bounds.latest  # the group may return to any offset it had
     raise LookupError(f"snapshot {to.snapshot} isn't there: make refuses that")
+
+
+def _warn_of_start(rewind: Rewind, observed: RewindInput, places: Sequence[TopicPartition]) -> Iterable[str]:
+    if rewind.to.time is not None:
+        yield from warn_of_group_starts(_starts_at_time(observed, places), rewind.to.time, observed.archive)
+    elif deleted := find_deleted_records(rewind, observed):
+        first = min(records.offsets.start for records in deleted.values())
+        yield warn_of_deleted_start(first, describe_partitions(list(deleted)), observed.archive)
+
+
+def _warn_of_untouched(rewind: Rewind, observed: RewindInput) -> Iterable[str]:
+    """Partitions without an offset that have records for the group, or that the spec lists by number."""
+    listed = {TopicPartition(topic.topic, number) for topic in rewind.topics for number in topic.partitions}
+    untouched = untouched_partitions(rewind, observed.positions, observed.snapshot, observed.topics)
+    counts = {place: _count_from_goal(rewind, bounds) for place in untouched if (bounds := observed.bounds.get(place))}
+    if places := [place for place in untouched if counts.get(place) or place in listed]:
+        total = sum(counts.values())
+        missed = f", so it may never read up to {format_count(total, 'record')} there" if total else ""
+        yield (
+            f"the group has no position in {describe_partitions(places)}, and gets none{missed}: its ConsumerGroup's"
+            " spec.startPosition, or else its clients' auto.offset.reset, decides where it starts"
+        )
+
+
+def _count_from_goal(rewind: Rewind, bounds: PartitionBounds) -> int:
+    """The offsets from the goal on; all of the partition if the goal is neither a time nor an offset."""
+    goal = rewind.to.offset or 0
+    if bounds.at_time is not None:
+        goal = bounds.stable if bounds.at_time.offset is None else bounds.at_time.offset
+    return max(0, bounds.stable - max(bounds.start, goal))
 
 
 def _warn_of_ends(rewind: Rewind, notes: _Notes) -> Iterable[str]:
@@ -416,12 +477,6 @@ def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPar
     gone = sorted(place for place in {*observed.positions, *has} if not partition_exists(place, observed.topics))
     if gone and not rewind.topics:
         yield f"{describe_partitions(gone)} no longer exist: their positions aren't moved"
-    named = [TopicPartition(t.topic, n) for t in rewind.topics for n in t.partitions]
-    if without := sorted(place for place in named if place not in has and place not in observed.positions):
-        yield (
-            f"the group has no position in {describe_partitions(without)}, and gets none: its ConsumerGroup or its "
-            "clients' auto.offset.reset decides where it starts there"
-        )
     if newer := _keep_meant(
         rewind, (p for p in observed.positions if p not in has and partition_exists(p, observed.topics))
     ):

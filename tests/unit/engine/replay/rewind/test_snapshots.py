@@ -68,7 +68,7 @@ async def test_with_consent_it_goes_to_the_first_records_that_are_left(world: Wo
     world.job.apply(mode="Rewind", rewind={"group": GROUP, "to": {"snapshot": NAME}, "onExpired": "Skip"})
     await world.job.reconcile_until("Completed")
     assert world.rewind.list_offsets() == [10] * 3
-    assert "the first record is used" in world.job.message()
+    assert "is deleted" in world.job.message()
 
 
 async def test_a_time_after_a_rewind_leads_to_its_goal_and_not_to_where_the_group_was_before(world):

@@ -86,7 +86,7 @@ def plan_of(asked: Rewind, seen: RewindInput) -> RewindPlan:
         ({"at": "Earliest"}, 100, None),
         ({"at": "Latest"}, 900, "skips up to 400 records that it hasn't read: 400 in orders"),
         ({"offset": 200}, 200, None),
-        ({"offset": 5}, 100, "orders-0 starts after offset 5: the first record is used"),
+        ({"offset": 5}, 100, "the range begins at offset 5, but the beginning of orders-0 is deleted"),
         ({"offset": 5000}, 900, "orders-0 ends before offset 5000: the end is used"),
         ({"time": "2026-11-24T06:00:00Z"}, 300, None),
         ({"shift": -50}, 450, None),

@@ -1,0 +1,70 @@
+"""Warnings about where a reader starts. Copies, Redrives, Rewinds, start positions and searches all use these."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Final
+
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.offset_at_time import OlderRecords, TimeStart, list_deleted_records
+from sluice.plan.text import format_count, join_some
+from sluice.plan.times import format_ms, format_time, to_utc
+
+DELETED: Final = "is deleted"
+UNDATED: Final = "records have no timestamp"
+UNORDERED: Final = "records aren't in order of time"
+"""Frozen plans keep their warnings as text, in which these three phrases identify them."""
+_MOST_DESCRIBED: Final = 3
+
+
+def warn_of_deleted_start(start: datetime | int, partitions: str, archive: str | None = None) -> str:
+    """The warning that Kafka has deleted records from a time or an offset on; ``archive`` still has some of them."""
+    at = f"offset {start}" if isinstance(start, int) else format_time(to_utc(start))
+    warning = f"the range begins at {at}, but the beginning of {partitions} {DELETED}"
+    if archive is None:
+        return warning
+    return f"{warning}. {archive} still has records from there: a Copy with spec.source.archive reads them"
+
+
+def warn_of_undated_range(partitions: str) -> str:
+    """The warning for a copy or a search that starts at a time, and so selects records by their timestamps."""
+    return f"in {partitions}, {UNDATED}: a range by time leaves them out"
+
+
+def warn_of_group_starts(starts: Mapping[TopicPartition, TimeStart], time: datetime, archive: str | None) -> list[str]:
+    """The warnings for a consumer group that starts at a time."""
+    warnings = []
+    if deleted := sorted(list_deleted_records(starts)):
+        warnings.append(warn_of_deleted_start(time, _name_partitions(deleted), archive))
+    if undated := sorted(place for place, start in starts.items() if start.has_undated):
+        warnings.append(
+            f"in {_name_partitions(undated)}, {UNDATED}: the group reads those that follow the last record with an"
+            " earlier timestamp, and leaves out the others"
+        )
+    older = {
+        place: (start.offset, start.older)
+        for place, start in sorted(starts.items())
+        if start.older is not None and start.offset is not None
+    }
+    longest = sorted(older, key=lambda place: older[place][0] - older[place][1].until)
+    warnings += [_warn_of_older_records(place, *older[place]) for place in longest[:_MOST_DESCRIBED]]
+    if others := sorted(longest[_MOST_DESCRIBED:]):
+        count = format_count(sum(older[place][1].until - older[place][0] for place in others), "offset")
+        warnings.append(f"in {_name_partitions(others)}, {UNORDERED} either: there the group reads about {count} more")
+    return warnings
+
+
+def _warn_of_older_records(place: TopicPartition, start: int, older: OlderRecords) -> str:
+    dated = "" if older.start_ms is None else f" (dated {format_ms(older.start_ms)}, far ahead of records after it)"
+    on_time = format_count(older.on_time, "record", "are")
+    return (
+        f"in {place}, {UNORDERED}: the group starts at offset {start}{dated}, and so reads"
+        f" {format_count(older.until - start, 'offset')} that include older records. To avoid that, rewind this"
+        f" partition to offset {older.until}, which skips all of them"
+        + (f", although at least {on_time} dated at or after the time" if older.on_time else "")
+    )
+
+
+def _name_partitions(places: list[TopicPartition]) -> str:
+    return join_some([str(place) for place in places])
