@@ -83,7 +83,7 @@ class TimestampReader:
 async def find_deletion_limits(
     read_at: ReadAt, ranges: Mapping[TopicPartition, range]
 ) -> dict[TopicPartition, DeletionLimit]:
-    """How much of each range may be deleted for its age. By Kafka's lookup, all dated records in it are old enough."""
+    """The part of each range that may be deleted for its age. Its dated records are known to be old."""
     reader = TimestampReader(read_at)
     firsts = await reader.read({place: offsets.start for place, offsets in ranges.items()})
     unread = {place: ranges[place].stop - 1 for place, times in firsts.items() if times.end < ranges[place].stop}
@@ -123,7 +123,7 @@ async def include_undated_records(
 async def find_time_starts(
     read_at: ReadAt, since_ms: int, bounds: Mapping[TopicPartition, TimeBounds], first_dated: Mapping[TopicPartition, int | None]
 ) -> dict[TopicPartition, TimeStart]:
-    """Where a consumer group starts for a time: no record before that is dated at or after the time."""
+    """The start of a consumer group for a time: no record before it is dated at or after the time."""
     reader = TimestampReader(read_at)
     earlier = await include_undated_records(read_at, bounds)
     firsts = await _read_first_batches(reader, bounds)

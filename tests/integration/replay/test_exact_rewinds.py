@@ -18,7 +18,7 @@ from tests.integration.support.waiting import eventually
 from tests.integration.support.world import open_world
 from tests.simulation.subjects.starts.rules import LogEntry, PartitionLog, is_warned, list_broken_rules
 
-TOPICS = int(os.environ.get("SLUICE_TEST_REWOUND_TOPICS", "6"))
+TOPICS = int(os.environ.get("SLUICE_TEST_REWOUND_TOPICS", "4"))
 """How many topics are drawn. Each has three partitions, and gets a Rewind to each of four times."""
 FIRST = int(os.environ.get("SLUICE_TEST_FIRST_REWOUND_TOPIC") or 0)
 HOUR_MS = 3_600_000

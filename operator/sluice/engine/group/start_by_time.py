@@ -1,4 +1,4 @@
-"""Where a consumer group starts for a time: for ``startPosition`` and for Rewinds."""
+"""The offsets at which a consumer group starts for a time: for ``startPosition`` and for Rewinds."""
 
 from __future__ import annotations
 

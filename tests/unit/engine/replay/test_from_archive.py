@@ -181,7 +181,7 @@ async def test_an_hour_is_planned_without_reading_the_commits_of_other_times(wor
     frozen = await plan(world, clusterRef=OWN, **read_from("gone", days_ago(99), days_ago(99, 60)))
     assert list_ranges(frozen) == {(144, 156)}
     read = {name for _, name in archive.bucket.requests}
-    assert len([name for name in read if name.startswith("packs/")]) <= 2
+    assert len([name for name in read if name.startswith("packs/")]) <= 3, "the first record, and the range's ends"
     others = read & {f"commits/{number:020}" for number in [*range(65, 129), *range(193, 257)]}
     assert len(others) < 10, "only the search for the newest commit passes by"
 

@@ -146,7 +146,7 @@ async def test_dead_letters_that_retention_deleted_unsent_are_told(team):
     team.grow_to(20)
     team.world.kafka.delete_records("source", 0, 14)
     assert await team.start("week-2") == (14, 20)
-    assert "what was before is deleted" in team.warnings
+    assert "the beginning of partition 0 is deleted" in team.warnings
 
 
 async def test_all_dead_letters_of_a_topic_that_was_created_again_are_waiting(team):

@@ -57,7 +57,7 @@ async def test_members_stand_against_undoing_until_it_is_asked_for_again(world: 
     assert (world.job.phase, world.rewind.list_offsets()) == ("Completed", [40, 40, 40])
     assert "wasn't undone: group billing has 1 member: billing-1-abc" in world.job.message()
     world.rewind.leave()
-    assert await world.job.reconcile(2) == Outcome()
+    assert await world.job.reconcile(2) == Outcome(requeue_after=15)
     assert world.rewind.list_offsets() == [40, 40, 40]
     world.job.annotate(undo="b")
     await world.job.reconcile_until("Undone")

@@ -58,7 +58,9 @@ async def test_what_is_done_is_left_in_peace(world: World) -> None:
     await world.rewind.complete()
     world.rewind.did.clear()
     writes = len(world.writes)
-    assert await world.job.reconcile(3) == Outcome()
+    assert await world.job.reconcile(3) == Outcome(requeue_after=15), "it keeps the group in range"
+    world.now += timedelta(days=7)
+    assert await world.job.reconcile() == Outcome()
     world.restart()
     await world.job.reconcile()
     assert (world.rewind.did, len(world.writes)) == ([], writes)

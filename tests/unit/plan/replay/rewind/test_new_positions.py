@@ -91,14 +91,14 @@ def plan_of(asked: Rewind, seen: RewindInput) -> RewindPlan:
         ({"time": "2026-11-24T06:00:00Z"}, 300, None),
         ({"shift": -50}, 450, None),
         ({"shift": 50}, 550, "skips up to 50 records"),
-        ({"shift": -5000}, 100, "orders-0 starts after that"),
+        ({"shift": -5000}, 100, "the beginning of orders-0 is deleted"),
         ({"shift": 5000}, 900, "orders-0 ends before that"),
     ],
 )
 def test_positions_go_where_they_should_or_to_the_nearer_end(
     to: Mapping[str, Any], expected: int, warning: str | None
 ) -> None:
-    plan = plan_of(rewind(to), observed({place(0): 500}))
+    plan = plan_of(rewind(to), observed({place(0): 500}, topics={"orders": topic("orders", 1)}))
     assert [move.after for move in plan.moves] == [expected]
     told = [text for text in plan.warnings if not text.startswith("open transactions")]
     assert (warning is None) is (told == [])
