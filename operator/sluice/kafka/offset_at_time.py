@@ -30,6 +30,8 @@ _ONE_BATCH: Final = 1
 _SCAN_BYTES: Final = 1024 * 1024
 _SCANS: Final = 128
 """Fetches of `_SCAN_BYTES` that the partitions of one group share, in search of the first record after a marker."""
+_MARKERS: Final = 12
+"""Fetches in search of the record after a start: each may end with its segment, and have only a marker."""
 _RECORDS: Final = 4_000_000
 """Records whose timestamps are read one by one. Of further batches, only the header is read."""
 
@@ -121,7 +123,10 @@ async def include_undated_records(
 
 
 async def find_time_starts(
-    read_at: ReadAt, since_ms: int, bounds: Mapping[TopicPartition, TimeBounds], first_dated: Mapping[TopicPartition, int | None]
+    read_at: ReadAt,
+    since_ms: int,
+    bounds: Mapping[TopicPartition, TimeBounds],
+    first_dated: Mapping[TopicPartition, int | None],
 ) -> dict[TopicPartition, TimeStart]:
     """The start of a consumer group for a time: no record before it is dated at or after the time."""
     reader = TimestampReader(read_at)
@@ -173,9 +178,12 @@ class _StartSearch:
         self, place: TopicPartition, start: int, times: RecordTimes, end: int
     ) -> OlderRecords | None:
         """The far older records that follow a start. They are only reported: they never move the start."""
-        if times.end < end and (not times.offsets or times.offsets[-1] <= start):  # the sample shows no neighbour
-            following = await self._reader.read_one(place, times.end)
-            times = times if following is None else times.concat(following)
+        for _ in range(_MARKERS):
+            if times.end >= end or (times.offsets and times.offsets[-1] > start):  # the sample shows a neighbour
+                break
+            if (following := await self._reader.read_one(place, times.end)) is None:
+                break
+            times = times.concat(following)
         last = times.before(end).find_last(self._is_far_older)
         if last is None or last < start:
             return None

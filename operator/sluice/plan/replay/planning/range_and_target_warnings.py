@@ -87,10 +87,10 @@ def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) 
             at_time = TimeBounds.of(partition.earliest, partition.from_time, partition.stable)
             if at_time.is_beginning_deleted(partition.first_dated):
                 deleted[place] = DeletedRecords(range(partition.earliest), milliseconds(bounds.from_time))
+        elif bounds.waiting and bounds.from_offset == 0:
+            continue  # no Redrive has read any dead letter yet, so nobody has asked for that offset
         elif bounds.from_offset is not None and bounds.from_offset < partition.earliest:
-            # Waiting dead letters begin at 0 if no Redrive has read any: nobody has asked for that offset.
-            if bounds.from_offset > 0 or not bounds.waiting:
-                deleted[place] = DeletedRecords(range(bounds.from_offset, partition.earliest))
+            deleted[place] = DeletedRecords(range(bounds.from_offset, partition.earliest))
     return deleted
 
 
