@@ -138,6 +138,17 @@ def find_initial_partitions(topic: Topic, topic_id: str | None) -> int | None:
     return topic.status.initial_partitions if topic_id and topic_id == topic.status.topic_id else None
 
 
+def _may_predate_growth(writer: WriterTally, declared: Partitioner, former_counts: range) -> bool:
+    """Whether each misplaced key fits a number of partitions that the topic may have had.
+
+    A smaller number can fit such keys too: those that are all in partition 0 also fit a single partition.
+    """
+    unexplained = writer.evidence
+    for count in former_counts:
+        unexplained = PartitionerFit(declared, count).list_unexplained(unexplained)
+    return not unexplained
+
+
 def assess_keys(
     writers: Collection[WriterTally], declared: Partitioner, partitions: int, initial: int | None = None
 ) -> DeliveryVerdict:
@@ -166,7 +177,8 @@ def assess_keys(
     if narrow := [
         f"{name_fit(fit, partitions)} fits {writer}"
         for writer, fit in found
-        if fit is not None and fit.partitions < (initial or 0)
+        if fit is not None and initial is not None and fit.partitions < initial
+        if not _may_predate_growth(writer, declared, range(initial, partitions))
     ]:
         why = (
             "The topic never had so few partitions: a replay has kept the partition numbers of another topic, or a"

@@ -165,6 +165,15 @@ async def test_keys_over_fewer_partitions_than_the_topic_ever_had_are_not_blamed
     assert "initialPartitions" not in world.status(KEY)
 
 
+async def test_old_keys_that_are_all_in_the_first_partition_are_blamed_on_growth():
+    world = await make_topic_world(3, partitioner="Murmur2")
+    write_keys(world, keys=[n for n in range(200) if HASHES["Murmur2"](b"customer-%d" % n) % 3 == 0])
+    world.put("Topic", "orders", {"partitions": 6, "allowPartitions": 6, "partitioner": "Murmur2", **SAFE})
+    await world.settle(KEY)
+    await sample_again(world)
+    assert world.condition(KEY, "KeysFit") == ("Unknown", "PartitionsAdded")
+
+
 async def test_null_and_empty_keys_and_a_single_partition_prove_nothing():
     world = await make_topic_world(partitioner="Murmur2")
     for number in range(6):
