@@ -108,6 +108,7 @@ SUITES: Final = (
             *_package("*replay*", "*worker*", "*approval*", "*/topic_policies.py", "journal/*", "plan/schema/*"),
             *_package("kafka/wire/*", "kafka/record*"),
             "*/support/replay*",
+            "*/support/redrive*",
         ),
     ),
     Suite(

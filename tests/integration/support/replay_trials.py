@@ -9,7 +9,7 @@ import time
 import uuid
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -31,6 +31,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.worker.assignment import Assignment, KafkaAccess
@@ -127,7 +128,14 @@ class Trials:
         job = parse(manifest(outcome.case, name, source_of(name), target_of(name), era_ms, now))
         await self.copy(admin, job, outcome, now)
 
-    async def copy(self, admin: KafkaAdmin, job: ReplayJob, outcome: Outcome, now: datetime) -> None:
+    async def copy(
+        self,
+        admin: KafkaAdmin,
+        job: ReplayJob,
+        outcome: Outcome,
+        now: datetime,
+        declared: DeclaredDelivery | None = None,
+    ) -> None:
         """As the operator does it: look, plan, commit where workers begin, and run these."""
         case = outcome.case
 
@@ -135,7 +143,7 @@ class Trials:
             return admin
 
         observed = await _patiently(partial(observe_replay, ReplayClusters(admin, source), job, (), now, {}))
-        planned = plan_replay(job.spec, [observed], now)
+        planned = plan_replay(job.spec, [replace(observed, declared=declared or DeclaredDelivery())], now)
         if planned.plan is None:
             outcome.trouble.append(f"refused: {planned.refusal}")
             return

@@ -155,14 +155,18 @@ class Writer:
 
     def read_copies(self, names: Sequence[str]) -> dict[str, dict[int, list[Content]]]:
         """What consumers see in the target of each case, by partition."""
-        described = self._admin.list_topics(timeout=60).topics
         topics = {name: target_of(name) for name in names}
-        self._wait_for_markers([(topic, number) for topic in topics.values() for number in described[topic].partitions])
-        found = self.read(list(topics.values()))
+        found = self.read_settled(list(topics.values()))
         return {
             name: {number: [content for _, content in of] for number, of in found[topic].items()}
             for name, topic in topics.items()
         }
+
+    def read_settled(self, topics: Sequence[str]) -> dict[str, dict[int, list[tuple[int, Content]]]]:
+        """As `read`, after all transactions in these topics have ended."""
+        described = self._admin.list_topics(timeout=60).topics
+        self._wait_for_markers([(topic, number) for topic in topics for number in described[topic].partitions])
+        return self.read(topics)
 
     def read(self, topics: Sequence[str], *, committed: bool = True) -> dict[str, dict[int, list[tuple[int, Content]]]]:
         """Every record of these topics with its offset, by topic and partition; ``committed``: only such."""
