@@ -8,9 +8,11 @@ from tests.simulation.subjects.contracts import CONTRACTS
 from tests.simulation.subjects.copying import Copying
 from tests.simulation.subjects.erasures import Erasures
 from tests.simulation.subjects.faults import Faults
+from tests.simulation.subjects.formats import FORMATS
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
+from tests.simulation.subjects.letters import LETTERS
 from tests.simulation.subjects.lifetimes import LIFETIMES
 from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.operations import OPERATIONS
@@ -57,6 +59,7 @@ THEMES = {
     "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies, Traces),
     "copying": (ExternalCluster, ReplayWorkers, Copying),
     "redrives": (ExternalCluster, ServiceFaults, ReplayWorkers, WorkerPods, Redrives, Rewinds, Traces),
+    "letters": (ExternalCluster, ReplayWorkers, *LETTERS),
     "users": (ExternalCluster, ServiceFaults, GitOps, Users, OwnPasswords),
     "keys": (OwnCluster, Faults, GitOps, Users, OwnPasswords, Authorities),
     "pods": (ExternalCluster, Faults, ReplayWorkers, WorkerPods, Copies),
@@ -64,12 +67,22 @@ THEMES = {
     "archives": ARCHIVING,
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
+    "formats": (ExternalCluster, ReplayWorkers, *FORMATS),
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
     "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
     "operations": OPERATIONS,
     "production": PRODUCTION,
 }
-LENGTHS = {"starts": 20, "copying": 4, "shared": 10, "lifetimes": 5, "operations": 2, "production": 8}
+LENGTHS = {
+    "starts": 20,
+    "copying": 4,
+    "letters": 3,
+    "formats": 3,
+    "shared": 10,
+    "lifetimes": 5,
+    "operations": 2,
+    "production": 8,
+}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.

@@ -9,6 +9,7 @@ from unittest.mock import patch
 from pydantic import ValidationError
 
 from sluice.api import objects
+from sluice.api.schema import TopicSchema
 from tests.simulation.coverage.fields import find_spec_schema, list_fields
 from tests.simulation.history import draw
 from tests.simulation.kubernetes import schema
@@ -24,14 +25,21 @@ _UNSPECIFIC = (
 
 def find_dependent_check(field, theme, seed):
     """The promise that this history breaks when the operator misreads the field; None if it breaks none."""
-    read_spec = objects._spec
+    read_spec, read_schema = objects._spec, TopicSchema.model_validate
 
     def misread_spec(kind, raw, **options):
         if field.startswith(f"{kind.kind}."):
             raw = json.loads(_misread(field, json.dumps(raw)))
         return read_spec(kind, raw, **options)
 
-    with patch.object(objects, "_spec", misread_spec):
+    def misread_schema(raw, **options):
+        """Replays and admission parse a Topic's schema without the rest of its spec."""
+        if field.startswith("Topic.schema."):
+            spec = {"clusterRef": {"name": "any"}, "schema": raw}
+            raw = json.loads(_misread(field, json.dumps(spec))).get("schema", {})
+        return read_schema(raw, **options)
+
+    with patch.object(objects, "_spec", misread_spec), patch.object(TopicSchema, "model_validate", misread_schema):
         violation = draw(theme, seed).violation
     return violation.check if violation and violation.check not in _UNSPECIFIC else None
 
