@@ -1353,16 +1353,21 @@ spec:
                   recordsPerSecond:
                     minimum: 1
                     type: integer
-                    description: Highest number of records written to the target in a second.
+                    description: Highest number of records written to the target in a second. Batches are split, so that a
+                      transaction has the records of half a second at most. A `read_committed` consumer gets at most three
+                      times this number in any second, and 12 times in any ten seconds. With several workers, that needs a
+                      limit of at least 4 for each.
                     format: int64
                   bytesPerSecond:
                     minimum: 1024
                     type: integer
                     description: 'Highest number of bytes written to the target in a second, counted in compressed record
-                      batches. If the replay has its own user in Kafka, that user gets a quota (`producer_byte_rate`, 10 %
-                      above this limit), so that no broker accepts more, whatever the workers do. The quota is removed at
-                      the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is never lower than 4 MiB in
-                      20 s for each worker, because records that belong together are written in one transaction.'
+                      batches. Batches are split as for `recordsPerSecond`. A record that is too large for that is written
+                      alone, and the worker then waits for as long as its size takes. If the replay has its own user in Kafka,
+                      that user gets a quota (`producer_byte_rate`, 10 % above this limit), so that no broker accepts more,
+                      whatever the workers do. The quota is removed at the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`,
+                      the quota is never lower than 4 MiB in 20 s for each worker, because workers write that much in one
+                      transaction until they learn of a new limit.'
                     format: int64
                   original:
                     description: Write the records of each partition at the intervals of their timestamps, beginning with

@@ -188,6 +188,14 @@ class Assignment:
         schemas = self.routes[s.topic].schemas
         return self.rules if schemas is None else self.rules.by(schemas)
 
+    def list_sharing_shards(self, shard: int) -> list[int]:
+        """The other shards, if they may write to the same target partitions as ``shard``."""
+        targets = {route.target for route in self.routes}
+        by_key = any(route.by_key for route in self.routes)
+        if self.redrive is None and self.partitioning is None and not by_key and len(targets) == len(self.routes):
+            return []
+        return sorted({s.shard for s in self.slices} - {shard})
+
     def part(self, shard: int) -> float:
         """Share of ``shard`` in the work that was left when partitions were last assigned, from 0 to 1."""
         if self.left:

@@ -36,6 +36,7 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import DamagedError
 from sluice.worker.kafka_source import KafkaSource
+from sluice.worker.pace.other_workers import OtherWorkers
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import BatchDestination, Outbox
 from sluice.worker.selection.selected_batches import OutputBatch
@@ -56,6 +57,8 @@ _CONNECTIONS: Final = 3
 one of them, and so its batches to their order."""
 _ABORT_SECONDS: Final = 5.0
 _CHECK_SECONDS: Final = 1.0
+_OTHERS_SECONDS: Final = 0.1
+"""Interval at which a worker asks whether the transactions of other workers have ended."""
 _IN_FLIGHT: Final = 5
 """Kafka checks the sequence of at most five batches of a partition in flight."""
 _FIRST_BYTES: Final = 1024 * 1024
@@ -184,6 +187,9 @@ class KafkaSink:
         self._transactions = ShardTransactions(
             cluster, assignment.transactional_id(shard), assignment.group, self._limits.transaction_timeout_ms, previous
         )
+        self._others = OtherWorkers(cluster, [*map(assignment.transactional_id, assignment.list_sharing_shards(shard))])
+        self._served: set[Outbox] = set()
+        """The outboxes with a batch in the open transaction."""
         self._committed_in: list[ProducerIdentity | None] = []
         self._queues: list[_Queue] = []
         self._leaders: list[_Leader] | None = None
@@ -205,7 +211,7 @@ class KafkaSink:
 
     @property
     def full(self) -> bool:
-        return self._transaction_bytes >= self._limits.transaction_bytes
+        return self._transaction_bytes >= self._limits.transaction_bytes or self._rate.is_full
 
     async def connect(self) -> None:
         with as_session_errors():
@@ -253,6 +259,11 @@ class KafkaSink:
             await self.drain(check)
             has_new_identity = await self._transactions.end()
         self._transaction_bytes = 0
+        self._rate.end_transaction()
+        self._others.note_commit()
+        if self._rate.ceiling is not None:
+            self._queues.sort(key=lambda queue: queue[0] in self._served)  # the others have the next turn
+        self._served.clear()
         for destination in self._destinations.values():
             destination.joined = destination.added = False
             if has_new_identity:
@@ -303,11 +314,12 @@ class KafkaSink:
     async def send(self, *, finish: bool = False) -> None:
         if self._leaders is None:  # not before, since scans may take hours; meanwhile the first records are fetched
             self._leaders = await self._connect_leaders()
-        if not finish and self._rate.wait():
+        is_paced = self._rate.ceiling is not None and not finish
+        if (is_paced and await self._waits_for_others()) or (not finish and self._rate.wait()):
             return  # what takes part in a transaction begins it, and that would time out meanwhile
         joining = {
             destination
-            for outbox, destinations in self._queues
+            for outbox, destinations in (self._list_next_turns() if is_paced else self._queues)
             if (outbox.unfinished if finish else not self._is_early(outbox))
             for destination in _destinations_ahead(outbox, destinations)
             if not destination.added
@@ -320,6 +332,31 @@ class KafkaSink:
         # What one broker gets may have been in the way of what another one can get.
         while any(self._send_to(leader, finish=finish) for leader in self._leaders):
             pass
+
+    async def _waits_for_others(self) -> bool:
+        """Whether consumers may still lack the last commit, because of another worker's open transaction."""
+        with as_session_errors():
+            await self._others.list_once()
+            if self._rate.wait():
+                return True
+            if not await self._others.are_in_the_way():
+                return False
+        await asyncio.sleep(_OTHERS_SECONDS)
+        self._notify(0)
+        return True
+
+    def _list_next_turns(self) -> list[_Queue]:
+        """The outboxes whose next batches fit into the transaction. Each partition that joins it gets a marker."""
+        turns: list[_Queue] = []
+        planned = 0.0
+        for outbox, destinations in self._queues:
+            if outbox.queue and outbox.queue[0].view and not self._is_early(outbox):
+                if not self._rate.has_room(outbox.queue[0].pace_seconds, planned):
+                    self._rate.is_full = self._rate.is_full or not turns
+                    break
+                planned += outbox.queue[0].pace_seconds
+                turns.append((outbox, destinations))
+        return turns
 
     async def _connect_leaders(self) -> list[_Leader]:
         by_link: dict[BrokerLink, list[_Queue]] = defaultdict(list)
@@ -360,12 +397,8 @@ class KafkaSink:
     def _choose(self, leader: _Leader, *, finish: bool) -> list[_Chosen]:
         """One batch for each target partition that may take one, up to the size of a request and the rate.
 
-        A source's batches go in order. Batches that the commit needs ignore the rate, but are charged to it. So under
-        a byte limit only one source at a time sends a routed set of batches: finishing many sets against Kafka's quota
-        could outlast the transaction's timeout.
+        A source's batches go in order. Those that the commit needs were admitted with the first of their set.
         """
-        limited = self._rate.limits_bytes and not finish
-        begun = limited and any(p.open for p, _ in self._queues)
         chosen: list[_Chosen] = []
         taken: set[TargetPartition] = set()
         size = 0
@@ -382,17 +415,18 @@ class KafkaSink:
                     or (destination.in_flight and not destination.joined)
                 ):
                     break
-                if (begun and not p.open) or (not finish and self._is_early(p)):
+                if not finish and self._is_early(p):
                     break
-                length = len(p.queue[0].view)
-                if (not finish and self._rate.wait()) or (chosen and size + length > leader.pace.request_bytes):
+                batch = p.queue[0]
+                size += len(batch.view)
+                must_wait = (not finish and self._rate.wait()) or (chosen and size > leader.pace.request_bytes)
+                if must_wait or not self._rate.admit(batch.pace_seconds):
                     leader.turn = start + index
                     return chosen
-                size += length
-                self._rate.take(p.queue[0].records, length)
+                self._rate.gate.note_sent(batch.records)
                 taken.add(destination)
+                self._served.add(p)
                 chosen.append((p, destination, p.take()))
-                begun = begun or (limited and p.open)
         return chosen
 
     def _seal(self, chosen: list[_Chosen]) -> None:

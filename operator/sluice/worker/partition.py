@@ -97,6 +97,8 @@ class PartitionCopy(Outbox):
     fetch_offset: int
     batch_bytes: int = 0
     """Size of the last batch that was queued."""
+    queued_seconds: float = 0.0
+    """The sum of the queued batches' ``pace_seconds``."""
     deduplicator: Deduplicator | None = None
     """Deduplication state of the partition, if the rules need it."""
     refresh: Callable[[], Awaitable[None]] | None = None
@@ -150,18 +152,21 @@ class PartitionCopy(Outbox):
                 self.count(batch)
             return batch.size
         self.queue.append(batch)
+        self.queued_seconds += batch.pace_seconds
         if batch.view:
             self.batch_bytes = len(batch.view)
             self.queued_bytes += self.batch_bytes
         return batch.size
 
-    def pass_letters(self) -> None:
+    def pass_letters(self, admit: Callable[[float], bool]) -> None:
         """Advance past queued batches that have only dead letters, which moves those into the dead-letter outbox.
 
         It waits until that outbox is empty, since its letters must be written in the open transaction at any pace.
-        Don't call it during a commit, whose positions may have been sent already.
+        Don't call it during a commit, whose positions may have been sent already. ``admit`` is `RateLimit.admit`.
         """
         while self.queue and not self.queue[0].view and not (self.dead is not None and self.dead.queue):
+            if not admit(self.queue[0].pace_seconds):
+                return
             self.take()
 
     def count(self, batch: OutputBatch) -> None:
@@ -173,6 +178,7 @@ class PartitionCopy(Outbox):
 
     def take(self) -> OutputBatch:
         batch = self.queue.popleft()
+        self.queued_seconds -= batch.pace_seconds
         batch.first_offset = self.position
         self.position = batch.next_offset
         self.count(batch)

@@ -7,7 +7,7 @@ import contextlib
 import math
 import time
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -29,6 +29,9 @@ _LITTLE: Final = 64 * 1024
 """Fetch size for a partition with an empty queue when the buffer is full. Brokers send at least a whole batch."""
 _RECHECK_SECONDS: Final = 1.0
 """The longest wait for room in the buffer. A new pace may make room though nothing was written."""
+_AHEAD_SECONDS: Final = 4.0
+"""With a ceiling, the time for which each partition's batches are queued. The rest of a fetch is split later, since
+split batches take many times the memory."""
 
 
 class Feeder:
@@ -53,6 +56,8 @@ class Feeder:
         self._unopened = all(p.selection.keeps_whole for p in partitions)
         self._share = max(_SMALLEST_SHARE, limits.fetch_bytes // max(1, len(partitions)))
         self._released = asyncio.Event()
+        self._rests: dict[PartitionCopy, tuple[Iterator[OutputBatch], int]] = {}
+        """The batches of a partition's last fetch that aren't queued yet, and the bytes of that fetch."""
         self.queued_bytes = 0
         """Bytes fetched and not yet acknowledged by the target."""
 
@@ -71,20 +76,32 @@ class Feeder:
             DoubtError: the source can't be read now.
         """
         groups = self._source.group(p.source for p in self._partitions.values() if p.wants_data)
-        await run_concurrently(*(self._feed([self._partitions[place] for place in group]) for group in groups))
+        try:
+            await run_concurrently(*(self._feed([self._partitions[place] for place in group]) for group in groups))
+        except RangeLostError:
+            while self._rests:  # these records may be gone from the source, too
+                if not await self._queue_rests(list(self._rests)):
+                    await self._await_room()
+            raise
 
     async def _feed(self, partitions: list[PartitionCopy]) -> None:
         turn = 0
         while unread := [p for p in partitions if p.wants_data]:
+            if self._rests and await self._queue_rests(unread):
+                continue
             turn = (turn + 1) % len(unread)
-            ready, share = self._choose_ready(unread[turn:] + unread[:turn])
+            wanted = [p for p in unread[turn:] + unread[:turn] if p not in self._rests and _needs_batches(p)]
+            ready, share = self._choose_ready(wanted)
             if ready:
                 await self._fetch([_want_batches(p, share) for p in ready])
                 await asyncio.sleep(0)
             else:
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(_RECHECK_SECONDS):
-                        await self._released.wait()
+                await self._await_room()
+
+    async def _await_room(self) -> None:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_RECHECK_SECONDS):
+                await self._released.wait()
 
     @property
     def _fetch_bytes(self) -> int:
@@ -135,13 +152,34 @@ class Feeder:
             raise _explain_replaced(partition.source, max(replaced.offset, before)) from None
 
     async def _queue(self, partition: PartitionCopy, selection: PartitionSelection, part: FetchedBatches) -> None:
+        batches = selection.output_batches(part.records, partition.fetch_offset, part.aborted, part.piped)
+        if not await self._queue_batches(partition, batches):
+            self._rests[partition] = batches, len(part.records)
+            self.queued_bytes += len(part.records)
+
+    async def _queue_rests(self, partitions: Sequence[PartitionCopy]) -> bool:
+        """Queue more of the last fetch for those ``partitions`` that need it. Returns whether any did."""
+        needy = [p for p in partitions if p in self._rests and _needs_batches(p)]
+        for partition in needy:
+            batches, size = self._rests[partition]
+            if await self._queue_batches(partition, batches):
+                del self._rests[partition]
+                self.release(size)
+            self._on_data()
+        return bool(needy)
+
+    async def _queue_batches(self, partition: PartitionCopy, batches: Iterator[OutputBatch]) -> bool:
+        """Queue batches until the partition has enough. Returns whether none is left."""
         begun = time.monotonic()
-        for batch in selection.output_batches(part.records, partition.fetch_offset, part.aborted, part.piped):
+        for batch in batches:
             self.queued_bytes += partition.queue_batch(batch)
+            if not _needs_batches(partition) and partition.wants_data:
+                return False
             if time.monotonic() - begun > _LONGEST_TURN:  # batches that are opened take their time
                 self._on_data()
                 await asyncio.sleep(0)
                 begun = time.monotonic()
+        return True
 
     def _step_over(self, partition: PartitionCopy, first: int | None, fate: str) -> OutputBatch:
         """An empty batch that skips expired offsets up to ``first``. Raises `RangeLostError` if that isn't allowed."""
@@ -164,6 +202,11 @@ class Feeder:
             )
         partition.selection.epochs.skip(lost_from)
         return OutputBatch(NOTHING, 0, until, expired=until - lost_from)
+
+
+def _needs_batches(p: PartitionCopy) -> bool:
+    """Whether the ceiling, if there is one, calls for more batches in the queue. A routed set is queued whole."""
+    return p.queued_seconds < _AHEAD_SECONDS or not p.queue[-1].ends
 
 
 def _want_batches(p: PartitionCopy, share: int) -> WantedBatches:

@@ -19,6 +19,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import GaveUpError, RangeLostError
+from sluice.worker.pace.ceiling import PORTION_SECONDS
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import PartitionCopy, next_due
 from sluice.worker.read_ahead import Feeder
@@ -102,6 +103,7 @@ class Session:
         self._assignment = assignment
         self._shard = shard
         self._limits = assignment.limits
+        self._transaction_seconds = assignment.limits.transaction_ms / 1000
         self._rate = rate
         self._on_progress = on_progress
         self._stop = False
@@ -169,7 +171,11 @@ class Session:
         await run_concurrently(self._source.connect(), self._sink.connect())
         # The source first: Kafka deletes a topic's positions with it, and the error is to name the cause.
         await self._source.open((route.source, route.source_id) for route in self._assignment.routes)
-        self.partitions += shard.partitions(await self._sink.open(shard.target_topics, shard.committed_as))
+        committed = await self._sink.open(shard.target_topics, shard.committed_as)
+        self._rate.begin_session()
+        if self._rate.ceiling is not None and self._assignment.list_sharing_shards(self._shard):
+            self._transaction_seconds = min(self._transaction_seconds, PORTION_SECONDS)  # the others wait for it
+        self.partitions += shard.partitions(committed, self._rate.ceiling)
         for partition in self.partitions:
             self._add_target_reads(partition)
         self._feeder = Feeder(
@@ -221,7 +227,7 @@ class Session:
             finished = all(p.done for p in self.partitions)
             # What retention has overtaken is lost; what was fetched before isn't, if it is written now.
             spent = self._lost is not None and not any(p.queue for p in self.partitions)
-            leaving = self._leaving
+            leaving = self._leaving or self._rate.has_new_ceiling
             closing = leaving or finished or spent or self._commit_due()
             if not closing:
                 await self._send()
@@ -239,7 +245,7 @@ class Session:
     async def _send(self) -> None:
         if not self._rate.wait():
             for p in self.partitions:
-                p.pass_letters()
+                p.pass_letters(self._rate.admit)
         await self._sink.send()
 
     def _start_clock(self) -> None:
@@ -251,7 +257,7 @@ class Session:
         if self._transaction_start is None:
             return self._recommit_due() or self._status.due(self.partitions)
         age = time.monotonic() - self._transaction_start
-        return self._sink.full or age * 1000 >= self._limits.transaction_ms
+        return self._sink.full or age >= self._transaction_seconds
 
     def _recommit_due(self) -> bool:
         return time.monotonic() - self._recommitted > _RECOMMIT_SECONDS
@@ -260,7 +266,7 @@ class Session:
         """Until the open transaction is old enough to end, in seconds."""
         if self._transaction_start is None:
             return _LONGEST_WAIT
-        left = self._transaction_start + self._limits.transaction_ms / 1000 - time.monotonic()
+        left = self._transaction_start + self._transaction_seconds - time.monotonic()
         return min(max(_SHORTEST_WAIT, left), _LONGEST_WAIT)
 
     async def _wait(self, seconds: float) -> None:

@@ -14,6 +14,7 @@ from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
 from sluice.worker.assignment import Assignment, Slice
 from sluice.worker.errors import BadPlanError
+from sluice.worker.pace.ceiling import Ceiling
 from sluice.worker.pace.original_rhythm import EventClock
 from sluice.worker.partition import BatchDestination, DeadLetterOutbox, PartitionCopy
 from sluice.worker.selection.fetched_batches import PartitionSelection
@@ -57,7 +58,9 @@ class Shard:
             topics = [(route.target, route.target_id) for route in self._assignment.routes]
         return topics if (dead := self._dead_letters) is None else [*topics, (dead.topic, dead.topic_id)]
 
-    def partitions(self, committed: Mapping[TopicPartition, Position]) -> list[PartitionCopy]:
+    def partitions(
+        self, committed: Mapping[TopicPartition, Position], ceiling: Ceiling | None = None
+    ) -> list[PartitionCopy]:
         """Build the state of each of the shard's partitions, starting at its ``committed`` position.
 
         Raises:
@@ -66,11 +69,13 @@ class Shard:
             DoubtError: a partition isn't handed over to this worker yet.
         """
         return [
-            self._partition(s, place, committed[place])
+            self._partition(s, place, committed[place], ceiling)
             for s, place in zip(self._slices, self.committed_as, strict=True)
         ]
 
-    def _partition(self, s: Slice, committed_as: TopicPartition, position: Position) -> PartitionCopy:
+    def _partition(
+        self, s: Slice, committed_as: TopicPartition, position: Position, ceiling: Ceiling | None
+    ) -> PartitionCopy:
         route = self._assignment.routes[s.topic]
         if not s.start <= position.offset <= s.end:
             raise PositionLostError(
@@ -110,6 +115,7 @@ class Shard:
                 grain_ms=self._grain_ms,
                 epochs=LeaderEpochs(position.offset, position.leader_epoch, self._epochs.get(s, UNKNOWN)),
                 codecs=[codecs.get(to.place.topic) for to in destinations] if codecs else (),
+                ceiling=ceiling,
             ),
             position=position.offset,
             counts=position.counts,

@@ -205,22 +205,25 @@ def until_moved(replay: Replay, beyond: int, worker: subprocess.Popen[str] | Non
 def killed_midway(replay: Replay, times: int, *, shards: int = 1, later: Callable[[], float] = lambda: 0.0) -> int:
     """Kill workers, one after the other, each after a commit of its own; how many of them left something to be done.
 
-    They take turns at the shards, and live on for so many seconds more as ``later`` says each time.
+    They live on for so many seconds more as ``later`` says each time. All ``shards`` start and die together, since a
+    worker with a pace waits for a transaction that another one has left open.
     A replay without a pace has one meanwhile: on a fast machine the first workers would leave nothing to the others.
     """
     end, left = sum(part.end for part in replay.plan.slices), 0
     pace = replay.folder / "pace.json"
     if is_unpaced := not pace.exists():
         replay.limit(Rates(records=end / 5))
-    for number in range(times):
+    for _ in range(times):
         if (before := moved(replay)) == end:
             break
-        worker = replay.start(number % shards)
-        until_moved(replay, before, worker)  # one whose shard is at its end has ended
-        assert worker.poll() in (None, 0), outcome(worker)
+        workers = [replay.start(shard) for shard in range(shards)]
+        until_moved(replay, before, workers[0])  # one whose shard is at its end has ended
+        for worker in workers:
+            assert worker.poll() in (None, 0), outcome(worker)
         time.sleep(later())
-        worker.kill()
-        worker.communicate()
+        for worker in workers:
+            worker.kill()
+            worker.communicate()
         left += before < moved(replay) < end
     if is_unpaced:
         pace.unlink()

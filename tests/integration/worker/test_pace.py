@@ -5,12 +5,19 @@ from __future__ import annotations
 import asyncio
 import random
 import re
+import signal
 import subprocess
+import time
+from bisect import bisect_left
+from dataclasses import replace
 from datetime import timedelta
+from itertools import combinations
 from pathlib import Path
 from typing import Any
 
 import pytest
+from confluent_kafka import Consumer
+from confluent_kafka import TopicPartition as ConsumedPartition
 
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice.api.base import API_VERSION
@@ -19,7 +26,7 @@ from sluice.journal.positions import commit_positions, read_offsets
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import event_time_of
-from sluice.worker.assignment import WorkerLimits
+from sluice.worker.assignment import Partitioning, WorkerLimits
 from sluice.worker.errors import ExitCode
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import Rates
@@ -50,9 +57,9 @@ def test_a_held_back_worker_lets_readers_see_what_it_wrote_and_follows_another_p
     fill(guarded, source, 6000, 2)
     # It gives up after two seconds without a reason to wait: a pace is one.
     replay = make_replay(guarded, tmp_path, source, target, limits=WorkerLimits(stall_seconds=2))
-    replay.limit(Rates(records=100))  # a batch has up to 500: the third one is tens of seconds away
+    replay.limit(Rates(records=100))  # all would take a minute
     worker = replay.start()
-    wait_until(lambda: bool(read_back(guarded, target)), "the first batch, committed")
+    wait_until(lambda: bool(read_back(guarded, target)), "the first records, committed")
     assert worker.poll() is None
     assert sum(map(len, read_back(guarded, target).values())) < 6000
     worker.kill()
@@ -64,6 +71,80 @@ def test_a_held_back_worker_lets_readers_see_what_it_wrote_and_follows_another_p
     assert records(read_back(guarded, target)) == records(read_back(guarded, source))
 
 
+class WatchingConsumer:
+    """A ``read_committed`` consumer of librdkafka that looks, again and again, how far it could read.
+
+    The time at which it polls a record says little on a busy machine. But a record that wasn't readable at one look and
+    is at a later one became readable between the start of the first and the end of the second. Delays only widen that.
+    """
+
+    def __init__(self, kafka: KafkaCluster, topic: str, partitions: int) -> None:
+        settings = {"bootstrap.servers": kafka.bootstrap, "group.id": topic, "isolation.level": "read_committed"}
+        self.client = Consumer(settings)
+        self._places = [ConsumedPartition(topic, number) for number in range(partitions)]
+        self.looks: list[tuple[float, float, list[int]]] = []
+
+    def look(self) -> int:
+        """Note the last stable offsets, and return their sum."""
+        began = time.monotonic()
+        ends = [self.client.get_watermark_offsets(place, PATIENCE)[1] for place in self._places]
+        self.looks.append((began, time.monotonic(), ends))
+        return sum(ends)
+
+    def watch(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        wait_until(lambda: self.look() >= 0 and time.monotonic() > end, "the end of the watch", every=0.05)
+
+
+def test_a_consumer_gets_no_bursts_from_large_batches_a_paused_worker_or_a_dead_one(
+    guarded: KafkaCluster, tmp_path: Path
+) -> None:
+    pace, count = 200, 4000
+    source, target = make_topic(guarded, 2), make_topic(guarded, 3)
+    client = producer(guarded, **{"compression.type": "zstd", "linger.ms": 10_000})
+    for number in range(count):  # one batch in each partition
+        client.produce(source, key=b"%d" % number, value=b"value", partition=number % 2, timestamp=JANUARY_2013)
+    assert client.flush(PATIENCE) == 0
+    replay = make_replay(guarded, tmp_path, source, target, shards=2)
+    replay.plan = replace(replay.plan, partitioning=Partitioning(by_key=3))
+    replay.save()
+    replay.limit(Rates(records=pace))
+    consumer = WatchingConsumer(guarded, target, 3)
+    consumer.look()
+    first, second = replay.start(0), replay.start(1)
+    try:
+        wait_until(lambda: consumer.look() > 2 * pace, "the first records", every=0.05)
+        first.send_signal(signal.SIGSTOP)
+        consumer.watch(3)
+        first.send_signal(signal.SIGCONT)
+        consumer.watch(2)
+        second.kill()
+        second.communicate()
+        # A worker that dies while it writes leaves this behind. No kill could be sure to hit that moment.
+        leftover = producer(guarded, **{"transactional.id": replay.plan.transactional_id(1)})
+        leftover.init_transactions(PATIENCE)
+        leftover.begin_transaction()
+        for partition in range(3):
+            leftover.produce(target, value=b"never committed", partition=partition)
+        assert leftover.flush(PATIENCE) == 0
+        consumer.watch(6)
+        second = replay.start(1)
+        wait_until(lambda: consumer.look() and None not in (first.poll(), second.poll()), "both ends", every=0.05)
+        assert [outcome(worker)[0] for worker in (first, second)] == [0, 0]
+        got = read_back(guarded, target)
+        consumer.look()
+    finally:
+        consumer.client.close()
+        first.kill()
+        second.kill()
+    assert sorted(int(key) for of in records(got).values() for key, *_ in of) == list(range(count))
+    offsets = [[offset for offset, _ in got[partition]] for partition in range(3)]
+    readable = [(began, ended, sum(map(bisect_left, offsets, ends))) for began, ended, ends in consumer.looks]
+    for (began, _, before), (_, ended, after) in combinations(readable, 2):
+        # That is three times the pace in one second, and 1.2 times in ten.
+        assert after - before <= (ended - began + 2) * pace, f"{after - before} records in {ended - began:.1f} s"
+
+
 def test_it_keeps_the_rhythm_of_its_source_and_goes_on_in_the_middle_of_a_gap(
     guarded: KafkaCluster, tmp_path: Path
 ) -> None:
@@ -71,8 +152,8 @@ def test_it_keeps_the_rhythm_of_its_source_and_goes_on_in_the_middle_of_a_gap(
     client = producer(guarded)
     hour = 3_600_000
     times = [0, 5, 10, hour, hour + 50, 2 * hour]  # one batch, whose records are an hour apart
-    for number, time in enumerate(times):
-        client.produce(source, value=str(number).encode(), partition=0, timestamp=JANUARY_2013 + time)
+    for number, at in enumerate(times):
+        client.produce(source, value=str(number).encode(), partition=0, timestamp=JANUARY_2013 + at)
     assert client.flush(PATIENCE) == 0
     replay = make_replay(guarded, tmp_path, source, target, limits=WorkerLimits(stall_seconds=2))
     replay.limit(Rates(original=Rhythm()))

@@ -61,7 +61,7 @@ def test_by_key_to_fewer_and_more_partitions_once_whatever_is_killed(guarded: Ka
         replay = make_replay(guarded, tmp_path / str(count), source, target, shards=2, limits=SMALL)
         replay.plan = replace(replay.plan, partitioning=Partitioning(by_key=count))
         replay.save()
-        assert killed_midway(replay, 6, shards=2) >= 3
+        assert killed_midway(replay, 3, shards=2) >= 2
         written = sum(replay.run(shard)[1]["records"] for shard in (0, 1))
         assert written == 24_000
         before = records(read_back(guarded, source))

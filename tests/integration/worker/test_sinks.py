@@ -360,6 +360,8 @@ async def test_no_more_is_sent_than_the_pace_allows(make_writer, tmp_path):
     paced = make_writer(RateLimit(tmp_path / "pace", clock=lambda: 0.0))
     await paced.take_over()
     paced.outbox.add(range(3 * PER_BATCH))
+    for queued in paced.outbox.queue:
+        queued.pace_seconds = 0.4
     await paced.send_until(lambda: paced.written_bytes > 0)
     await paced.sink.send()
     assert len(paced.outbox.queue) == 2

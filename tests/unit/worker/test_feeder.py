@@ -57,7 +57,9 @@ def partition(number: int, batches: int, rate: RateLimit) -> PartitionCopy:
         source=TopicPartition(SOURCE, number),
         destinations=[],
         committed_as=TopicPartition(SOURCE, number),
-        selection=PartitionSelection(batches * RECORDS, None, None, 10**6, "here", grain_ms=rate.grain_ms),
+        selection=PartitionSelection(
+            batches * RECORDS, None, None, 10**6, "here", grain_ms=rate.grain_ms, ceiling=rate.ceiling
+        ),
         position=0,
         counts=Counts(),
         committed=0,
@@ -118,3 +120,21 @@ async def test_what_waits_is_held_to_the_room_and_goes_on_when_it_is_written() -
             if p.queue:
                 write(feeder, p)
         await fetching
+
+
+async def test_at_a_low_pace_only_the_next_seconds_are_split_and_nothing_is_fetched_twice(tmp_path: Path) -> None:
+    (tmp_path / "pace").write_text(Rates(records=2).to_json())
+    rate = RateLimit(tmp_path / "pace")
+    p = partition(0, 2, rate)
+    logs, fetched = Logs([laid(2)]), asyncio.Event()
+    feeder = Feeder(logs, [p], LIMITS, rate, fetched.set)
+    fetching = asyncio.create_task(feeder.run())
+    async with asyncio.timeout(60):
+        while not p.done:
+            await fetched.wait()
+            fetched.clear()
+            assert len(p.queue) <= 8
+            while p.queue:
+                write(feeder, p)
+        await fetching
+    assert (p.counts.records, logs.asked, feeder.queued_bytes) == (2 * RECORDS, [0, 0], 0)

@@ -6,8 +6,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast
 
-import pytest
-
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment, KafkaAccess, WorkerLimits
@@ -24,7 +22,7 @@ PIECE = 1000
 DESTINATIONS = [BatchDestination(TopicPartition(TARGET, number), ROUTE.target_id) for number in range(LANES)]
 
 
-def shared_out(number: int) -> PartitionCopy:
+def shared_out(number: int, pace_seconds: float = 0.0) -> PartitionCopy:
     """A source partition of which two groups wait, with a piece for each destination."""
     made = PartitionCopy(
         route=ROUTE,
@@ -40,9 +38,9 @@ def shared_out(number: int) -> PartitionCopy:
     for group in range(2):
         for destination in range(LANES):
             ends = destination == LANES - 1
-            made.queue_batch(
-                OutputBatch(memoryview(bytes(PIECE)), 1, 10 * (group + ends), destination=destination, ends=ends)
-            )
+            batch = OutputBatch(memoryview(bytes(PIECE)), 1, 10 * (group + ends), destination=destination, ends=ends)
+            batch.pace_seconds = 0.0 if destination else pace_seconds
+            made.queue_batch(batch)
     return made
 
 
@@ -60,36 +58,18 @@ def sends(partitions: list[PartitionCopy], rate: RateLimit) -> Callable[..., lis
     return lambda node, *, finish=False: sink._choose(leaders[node], finish=finish)
 
 
-@pytest.mark.parametrize(("limit", "begun"), [(10**6, 1), (None, 3)])
-def test_where_bytes_are_limited_one_after_the_other_is_shared_out_to_its_end(
-    tmp_path: Path, limit: int | None, begun: int
-) -> None:
-    (tmp_path / "pace").write_text(Rates(bytes=limit, records=1_000_000).to_json())
-    rate = RateLimit(tmp_path / "pace")
-    partitions = [shared_out(number) for number in range(3)]
+def make_limit(tmp_path: Path) -> RateLimit:
+    (tmp_path / "pace").write_text(Rates(records=10).to_json())
+    return RateLimit(tmp_path / "pace")
+
+
+def test_what_was_begun_is_finished_and_nothing_more_when_the_transaction_is_full(tmp_path: Path) -> None:
+    partitions, rate = [shared_out(number, pace_seconds=0.4) for number in range(2)], make_limit(tmp_path)
     send = sends(partitions, rate)
-    rate._bytes._tokens = 10**6  # for all of it
-    sent = 0
-    while chosen := send(0):  # the other broker takes nothing
-        sent += len(chosen)
-    assert sum(p.open for p in partitions) == begun
-    while any(p.queue for p in partitions):
-        chosen = send(1) + send(0)
-        assert chosen, "it never rests while there is something to send"
-        sent += len(chosen)
-        assert sum(p.open for p in partitions) <= begun
-    assert sent == 3 * 2 * LANES
-    assert not any(p.open for p in partitions)
-
-
-def test_what_was_begun_is_finished_whatever_the_limit_says(tmp_path: Path) -> None:
-    (tmp_path / "pace").write_text(Rates(bytes=1).to_json())
-    partitions = [shared_out(number) for number in range(2)]
-    send = sends(partitions, RateLimit(tmp_path / "pace"))
     assert len(send(0)) == 1
-    assert not send(0) + send(1), "the limit is reached"
     assert sum(len(send(node % BROKERS, finish=True)) for node in range(1, LANES)) == LANES - 1
-    assert not send(0, finish=True) + send(1, finish=True)
+    assert not send(0, finish=True) + send(1, finish=True) + send(0)
+    assert rate.is_full
     assert [p.position for p in partitions] == [10, 0]
 
 
@@ -102,10 +82,10 @@ def test_a_position_passes_invalid_records_only_once_their_letters_can_go_with_i
     for step in range(3):
         copy.queue_batch(OutputBatch(NOTHING, 0, step + 1, invalid=1, letters=(letter,)))
     assert (copy.position, copy.counts.invalid, len(dead.queue)) == (0, 0, 0)
-    copy.pass_letters()
+    copy.pass_letters(RateLimit().admit)
     assert (copy.position, copy.counts.invalid, len(dead.queue)) == (1, 1, 1)
-    copy.pass_letters()
+    copy.pass_letters(RateLimit().admit)
     assert copy.position == 1
     dead.queue.clear()
-    copy.pass_letters()
+    copy.pass_letters(RateLimit().admit)
     assert (copy.position, copy.counts.invalid, len(dead.queue)) == (2, 2, 1)

@@ -18,9 +18,9 @@ _TOGETHER_SECONDS: Final = 20
 def worker_quota(spec: ReplayJobSpec) -> float | None:
     """The ``producer_byte_rate`` quota of a replay's workers; None without ``spec.pace.bytesPerSecond``.
 
-    Workers that distribute records write in bursts, and wait afterwards. The quota must admit a burst, or Kafka would
-    throttle every attempt until its transaction times out. Reads have no quota: they exceed the writes only if records
-    are left out, and then they have to.
+    Workers that distribute records write in bursts until they learn of a new limit, which takes a minute. The quota
+    applies at once and must admit a burst, or Kafka would throttle the transaction until it times out. Reads have no
+    quota: they exceed the writes only if records are left out, and then they have to.
     """
     limit = spec.pace.bytes_per_second if spec.pace else None
     if limit is None:

@@ -22,7 +22,7 @@ from sluice.kafka.records.leader_epochs import LeaderEpochs
 _ADVICE: Final = (
     ", which is more than a worker has memory for. Create another ReplayJob whose range begins at"
     " status.progress.positions. Either leave this batch out of its range, or set no fields that inspect records (such"
-    " as select) and choose a target that isn't compacted, so that batches are copied as they are"
+    " as select and pace) and choose a target that isn't compacted, so that batches are copied as they are"
 )
 
 

@@ -1,4 +1,4 @@
-"""Limits that users set on a worker's writes: token buckets for records and bytes, a rhythm, and reasons to pause.
+"""Limits that users set on a worker's writes: records and bytes a second, a rhythm, and reasons to pause.
 
 The limits are in a file that may change while the worker runs.
 """
@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import json
 import logging
+import math
 import time
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
 
 from sluice.plan.replay.position.pause import WorkerPause
+from sluice.worker.pace.ceiling import PORTION_SECONDS, Ceiling
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.pauses import LagRule, PauseGate
 
@@ -21,8 +23,8 @@ log = logging.getLogger(__name__)
 
 _REREAD_SECONDS: Final = 1.0
 """Interval at which the file is read again."""
-BURST_SECONDS: Final = 1.0
-"""Maximum idle time whose unused allowance may be spent later."""
+_OVERLAP_SECONDS: Final = 0.5
+"""Time before a commit that counts towards the wait after it: writing and committing take time, too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,48 +55,23 @@ class Rates:
             raise ValueError(f"a limit isn't above zero: {text[:200]}")
         return rates
 
-    def share(self, part: float) -> Rates:
-        """Rates for ``part`` (0 to 1) of the work."""
+    def share_ceiling(self, part: float) -> Ceiling | None:
+        """The limits for ``part`` (0 to 1) of the work; None if records and bytes are unlimited."""
         records, size = (None if limit is None else limit * part for limit in (self.records, self.bytes))
-        return replace(self, records=records, bytes=size)
-
-
-class TokenBucket:
-    """A token bucket that may go into debt: a batch of any size passes while no debt is left.
-
-    So no batch is split, and in ``t`` seconds at most ``(t + BURST_SECONDS) * rate`` passes, plus one batch.
-    """
-
-    def __init__(self, rate: float | None, now: float) -> None:
-        """``rate`` a second, None for no limit; ``now`` in seconds of any clock that doesn't go back."""
-        self._rate = rate
-        self._tokens = 0.0
-        self._at = now
-
-    def change(self, rate: float | None, now: float) -> None:
-        """Set another rate; the debt stays."""
-        self._fill(now)
-        self._rate = rate
-
-    def wait(self, now: float) -> float:
-        """Seconds until the debt is paid off; 0 if there is none."""
-        self._fill(now)
-        return 0.0 if self._rate is None or self._tokens >= 0 else -self._tokens / self._rate
-
-    def take(self, amount: int, now: float) -> None:
-        """Charge ``amount`` tokens, going into debt if necessary."""
-        self._fill(now)
-        if self._rate is not None:
-            self._tokens -= amount
-
-    def _fill(self, now: float) -> None:
-        rate = self._rate
-        self._tokens = 0.0 if rate is None else min(self._tokens + (now - self._at) * rate, rate * BURST_SECONDS)
-        self._at = now
+        return None if records is None and size is None else Ceiling(records, size)
 
 
 class RateLimit:
-    """One worker's share of the replay's pace, which it keeps up to date from a file."""
+    """One worker's share of the replay's pace, which it keeps up to date from a file.
+
+    With a ceiling, a transaction has at most one portion, and the next one waits for the time that this portion takes.
+    That time counts from the commit, so a slow broker or a pause saves nothing up. In ``t`` seconds, consumers get at
+    most two portions and what the ceiling allows in ``t + _OVERLAP_SECONDS``.
+
+    Attributes:
+        ceiling: the limits of the present session, for which its batches are split.
+        is_full: whether the open transaction has to be committed before more is written.
+    """
 
     def __init__(
         self, file: Path | None = None, part: float = 1.0, clock: Callable[[], float] = time.monotonic
@@ -104,25 +81,52 @@ class RateLimit:
         self._part = part
         self._clock = clock
         self._rates = Rates()
-        now = clock()
-        self._records, self._bytes = TokenBucket(None, now), TokenBucket(None, now)
-        self._read_at = now
+        self._ready_at = -math.inf
+        self._taken_seconds = 0.0
+        self.is_full = False
         self.gate = PauseGate(part)
+        self._read_file(clock())
+        self.ceiling = self._next_ceiling = self._rates.share_ceiling(part)
+
+    @property
+    def has_new_ceiling(self) -> bool:
+        """Whether the limits have changed, so that another session has to split the batches for them."""
+        return self._next_ceiling != self.ceiling
+
+    def begin_session(self) -> None:
+        """Adopt the latest limits. The former session's last transaction counts, since it may have been committed."""
+        self.end_transaction()
+        now = self._clock()
+        self._ready_at = max(self._ready_at, now)  # a worker that has just been replaced may have used the time before
         self._read_file(now)
+        if self.has_new_ceiling:
+            self.ceiling = self._next_ceiling
+            self._ready_at = min(self._ready_at, now + PORTION_SECONDS)
 
     def wait(self) -> float:
         """Seconds until a batch may be written; 0: now."""
         now = self._clock()
         if now >= self._read_at:
             self._read_file(now)
-        return max(self._records.wait(now), self._bytes.wait(now), self.gate.wait(now))
+        return max(self._ready_at - now, self.gate.wait(now))
 
-    def take(self, records: int, size: int) -> None:
-        """Charge a sent batch of ``records`` records and ``size`` bytes to the limits."""
-        now = self._clock()
-        self._records.take(records, now)
-        self._bytes.take(size, now)
-        self.gate.note_sent(records)
+    def has_room(self, seconds: float, planned: float = 0.0) -> bool:
+        """Whether the open transaction has room for batches with these ``pace_seconds``, after ``planned`` more."""
+        taken = self._taken_seconds + planned
+        return not (seconds and taken) or taken + seconds <= PORTION_SECONDS
+
+    def admit(self, seconds: float) -> bool:
+        """Count batches with these ``pace_seconds`` into the open transaction; False if it has no room for them."""
+        if has_room := self.has_room(seconds):
+            self._taken_seconds += seconds
+        self.is_full = self.is_full or not has_room or self._taken_seconds >= PORTION_SECONDS
+        return has_room
+
+    def end_transaction(self) -> None:
+        """Begin the wait for what the transaction has written."""
+        if self._taken_seconds:
+            self._ready_at = max(self._ready_at, self._clock() - _OVERLAP_SECONDS) + self._taken_seconds
+        self._taken_seconds, self.is_full = 0.0, False
 
     @property
     def rhythm(self) -> Rhythm | None:
@@ -132,11 +136,6 @@ class RateLimit:
     def grain_ms(self) -> int | None:
         """Maximum span of timestamps among records that are sent together; None: unlimited."""
         return self._rates.original.grain_ms if self._rates.original is not None else None
-
-    @property
-    def limits_bytes(self) -> bool:
-        """Whether the pace limits bytes per second, which a Kafka quota may then enforce too."""
-        return self._rates.bytes is not None
 
     def throttled(self, milliseconds: int) -> None:
         """Record the throttle time of a broker of the target."""
@@ -158,8 +157,6 @@ class RateLimit:
             log.warning("the pace can't be read, and stays as it was: %s", error)
             return
         if rates != self._rates:
-            self._rates, mine = rates, rates.share(self._part)
-            self._records.change(mine.records, now)
-            self._bytes.change(mine.bytes, now)
-            self.gate.change(mine.lag, throttled=mine.throttled)
+            self._rates, self._next_ceiling = rates, rates.share_ceiling(self._part)
+            self.gate.change(rates.lag, throttled=rates.throttled)
             log.info("pace of the whole replay: %s; %.0f %% of it are this worker's", rates.to_json(), 100 * self._part)

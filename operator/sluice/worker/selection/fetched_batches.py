@@ -13,7 +13,9 @@ from sluice.kafka.records.committed import walk_batches
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.records.zero_copy import Pipe
+from sluice.worker.pace.ceiling import Ceiling
 from sluice.worker.pace.original_rhythm import Grain, no_grain
+from sluice.worker.selection.portions import set_pace_seconds
 from sluice.worker.selection.record_rules import NO_RULES, RecordRules
 from sluice.worker.selection.routing import Routing
 from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
@@ -42,8 +44,8 @@ small batches. Beyond that they would take too much of a worker's memory."""
 _UNPACKED_TOGETHER: Final = 16 * 1024 * 1024
 """Bytes, after compression is undone: as many as a worker has room for, with what is made of them."""
 MOST_TOGETHER: Final = _BYTES_TOGETHER * _MOST_SHARES // 2
-"""Bytes that are routed together, about: a single batch may be larger, and so is what is repacked. All of it
-goes out in one transaction, whatever limits say."""
+"""Bytes that are routed together, about: a single batch may be larger, and so is what is repacked. Without a
+`Ceiling`, all of it goes out in one transaction."""
 
 
 @dataclass(slots=True)
@@ -106,6 +108,8 @@ class PartitionSelection:
     epochs: LeaderEpochs = field(default_factory=LeaderEpochs, compare=False)
     codecs: Sequence[int | None] = ()
     """By target partition, the codec that its topic stores, if it has one; empty if none has."""
+    ceiling: Ceiling | None = None
+    """The limits for which batches are split."""
 
     def output_batches(
         self,
@@ -123,6 +127,12 @@ class PartitionSelection:
             CorruptBatchError: the bytes are damaged.
             RefusedError: a record is too large for the target.
         """
+        batches = self._select_batches(data, position, aborted, piped)
+        return batches if self.ceiling is None else set_pace_seconds(self.ceiling, batches)
+
+    def _select_batches(
+        self, data: memoryview, position: int, aborted: Sequence[AbortedTransaction], piped: Mapping[int, Pipe]
+    ) -> Iterator[OutputBatch]:
         if not aborted and not piped and (groups := self._small(data, position)) is not None:
             for together, before, after in groups:
                 yield from self._opener.output_batches(together, before, after)
@@ -220,6 +230,7 @@ class PartitionSelection:
             and batch.intact(self.max_batch_bytes)
             and (not self.codecs or choose_codec(batch.codec, self.codecs[0]) == batch.codec)
             and _fine(batch, self.grain_ms())
+            and (self.ceiling is None or self.ceiling.allows_batch(batch.records, len(batch.view)))
             and self._all_in_time(batch)
         )
 
@@ -267,6 +278,7 @@ class PartitionSelection:
             self.routing,
             self.grain_ms,
             codecs=self.codecs,
+            ceiling=self.ceiling,
         )
 
     @property

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final
+from functools import partial
+from itertools import chain
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -13,12 +15,14 @@ from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import BatchColumns, ExpansionFactor, RecordColumns, TooMuchError, scan_columns
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.packing import pack_batches
+from sluice.worker.pace.ceiling import Ceiling
 from sluice.worker.pace.original_rhythm import Grain, no_grain
 from sluice.worker.selection.conversion import TOO_LARGE, convert_and_validate
-from sluice.worker.selection.deduplication import Deduplicator, keep_all
+from sluice.worker.selection.deduplication import Deduplicator, SiftedRecords, keep_all
 from sluice.worker.selection.expression_match import compile_expressions
 from sluice.worker.selection.header_changes import HeaderEdit
 from sluice.worker.selection.key_and_header_match import compile_matcher
+from sluice.worker.selection.portions import pack_portions
 from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.routing import RoutedRecords, Routing
 from sluice.worker.selection.schema_validation import Wrong, compile_validators, dead_letters
@@ -26,6 +30,16 @@ from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
 from sluice.worker.selection.share_group_originals import ERROR_HEADERS
 
 _STEP: Final = ((NOTHING, 0),)
+
+
+class _Opened(NamedTuple):
+    """Opened batches: the records as they were ``fetched``, and as rules judge them, with the rules' results."""
+
+    batches: BatchColumns
+    fetched: RecordColumns
+    columns: RecordColumns
+    in_range: Mask
+    sifted: SiftedRecords
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +62,7 @@ class BatchOpener:
     grain_ms: Grain = no_grain
     expansion: ExpansionFactor = field(default_factory=ExpansionFactor)
     codecs: Sequence[int | None] = ()
+    ceiling: Ceiling | None = None
 
     def output_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
         """Batches to write from ``batches``, after which the position is ``following``.
@@ -59,30 +74,53 @@ class BatchOpener:
             RefusedError: a record is too large for the target.
             InvalidRecordError: a value is invalid, or can't be judged by, and the replay is to fail then.
         """
-        try:
-            outputs = self._open_batches(batches, position, following)
-            first = next(outputs)  # all that takes memory is done by then
-        except TooMuchError:
-            if len(batches.records) == 1:
-                raise RefusedError(f"{self.where}, offset {batches.base_offsets[0]}: {TOO_LARGE}") from None
-            some, others = batches.halves()
-            between = min(some.next_offset, following)
-            yield from self.output_batches(some, position, between)
-            yield from self.output_batches(others, between, following)
-            return
-        yield first
-        yield from outputs
+        while True:  # with a ceiling, the batches are opened again for each few portions
+            try:
+                outputs = self._open_batches(batches, position, following)
+                output = next(outputs)  # all that takes memory is done by then
+            except TooMuchError:
+                if len(batches.records) == 1:
+                    raise RefusedError(f"{self.where}, offset {batches.base_offsets[0]}: {TOO_LARGE}") from None
+                some, others = batches.halves()
+                between = min(max(some.next_offset, position), following)
+                yield from self.output_batches(some, position, between)
+                yield from self.output_batches(others, between, following)
+                return
+            for batch in chain((output,), outputs):
+                position = batch.next_offset
+                yield batch
+            if self.ceiling is None or position >= following:
+                return
 
     def _open_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
-        """As `output_batches`, and at least one. Raises `TooMuchError` only before the first."""
-        letters = self._scan(batches)
-        columns, in_range, selected, nowhere = self._select(letters, batches, position)
-        wrong: Wrong = ()
+        """At least one batch, and all unless there is a ceiling. `TooMuchError` comes only before the first."""
+        fetched = self._scan(batches)
+        columns, in_range, selected, nowhere = self._select(fetched, batches, position)
         try:
             sifted = self.deduplicator.sift(columns, selected) if self.deduplicator is not None else keep_all(selected)
-            if nowhere is not None:  # routing counts them
-                sifted = replace(sifted, wanted=sifted.wanted | nowhere)
-            wanted = sifted.wanted
+        except CorruptBatchError as error:
+            raise self._locate_error(error, batches) from None
+        if nowhere is not None:  # routing counts them
+            sifted = replace(sifted, wanted=sifted.wanted | nowhere)
+        opened = _Opened(batches, fetched, columns, in_range, sifted)
+        if self.ceiling is None:
+            return self._pack_opened(opened, position, following)
+        offsets = columns.offsets[sifted.wanted].tolist()
+        return iter(pack_portions(self.ceiling, partial(self._pack_between, opened), offsets, position, following))
+
+    def _pack_between(self, opened: _Opened, position: int, following: int) -> Iterator[OutputBatch]:
+        """As `_pack_opened`, for those of the records that lie between the two positions."""
+        offsets, sifted = opened.columns.offsets, opened.sifted
+        within = (offsets >= position) & (offsets < following)
+        some = SiftedRecords(sifted.wanted & within, sifted.superseded & within, sifted.present & within)
+        return self._pack_opened(opened._replace(in_range=opened.in_range & within, sifted=some), position, following)
+
+    def _pack_opened(self, opened: _Opened, position: int, following: int) -> Iterator[OutputBatch]:
+        """Convert, validate, route and pack the wanted records. The last batch brings the position to ``following``."""
+        batches, letters, columns, in_range, sifted = opened
+        wanted = sifted.wanted
+        wrong: Wrong = ()
+        try:
             # Last: what isn't written anyway needn't be right. What depends on where a record goes, routing judges.
             if self.rules.mappings or (self.rules.values is not None and self.rules.values.schema is not None):
                 columns, wanted, wrong = convert_and_validate(self.rules, columns, wanted, self._partition, self.where)

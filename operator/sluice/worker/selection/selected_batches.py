@@ -30,6 +30,9 @@ class OutputBatch:
 
     ``destination``: which of its source's target partitions it goes to. Where records were routed to several, only
     the last batch ``ends`` them: before it is sent, the position stays, and nothing may be committed.
+
+    ``pace_seconds``: the time in which the worker's `Ceiling` allows this batch and all that must be committed with it.
+    It is 0 for the later ones of those batches, and without a ceiling.
     """
 
     view: memoryview
@@ -50,6 +53,7 @@ class OutputBatch:
     ends: bool = True
     first_offset: int = 0
     piped: Pipe | None = None
+    pace_seconds: float = 0.0
 
     def load(self) -> None:
         """Move the batch's piped bytes, if any, into ``view``."""

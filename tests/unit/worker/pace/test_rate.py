@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from itertools import combinations_with_replacement
 from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sluice.worker.pace.ceiling import Ceiling
 from sluice.worker.pace.pauses import LagRule
-from sluice.worker.pace.rate import BURST_SECONDS, RateLimit, Rates, TokenBucket
+from sluice.worker.pace.rate import RateLimit, Rates
 
-EVERY_BATCH = st.lists(st.tuples(st.integers(1, 5000), st.floats(0, 30)), min_size=1, max_size=60)
-"""Batches and the seconds in which there was nothing to write before each."""
+TRANSACTIONS = st.lists(
+    st.tuples(st.floats(0.01, 0.5), st.sampled_from([0, 0.1, 0.5, 20]), st.floats(0, 1)), min_size=1, max_size=30
+)
+"""The size of each transaction's batches, its duration, and when in that time consumers get the one before it."""
 
 
 class Clock:
@@ -25,54 +29,77 @@ class Clock:
         return self.now
 
 
-@given(rate=st.floats(0.5, 10_000), batches=EVERY_BATCH)
-def test_no_stretch_of_time_has_more_than_its_share(rate: float, batches: list[tuple[int, float]]) -> None:
+def write_transaction(limit: RateLimit, clock: Clock, batch_seconds: float, duration: float) -> float:
+    """Wait as told, fill a transaction and commit it. Returns the seconds of the pace that it has."""
+    clock.now += limit.wait()
+    written = 0.0
+    while not limit.is_full and limit.admit(batch_seconds):
+        written += batch_seconds
+    clock.now += duration
+    limit.end_transaction()
+    return written
+
+
+@given(TRANSACTIONS)
+def test_consumers_never_get_more_than_two_seconds_ahead_however_slow_commits_are(transactions) -> None:
     clock = Clock()
-    bucket = TokenBucket(rate, clock.now)
-    passed: list[tuple[float, int]] = []
-    for amount, idle in batches:
-        clock.now += idle
-        clock.now += bucket.wait(clock.now)
-        passed.append((clock.now, amount))
-        bucket.take(amount, clock.now)
-    for first in range(len(passed)):
-        for last in range(first, len(passed)):
-            before_the_last = sum(amount for _, amount in passed[first:last])
-            seconds = passed[last][0] - passed[first][0]
-            assert before_the_last <= (seconds + BURST_SECONDS) * rate * (1 + 1e-6) + 1e-3
+    limit = RateLimit(clock=clock)
+    sizes, readable_at = [], []
+    for batch_seconds, duration, delay in transactions:
+        sizes.append(write_transaction(limit, clock, batch_seconds, duration))
+        if readable_at:
+            readable_at[-1] = clock.now - duration * delay
+        readable_at.append(clock.now)
+    for first, last in combinations_with_replacement(range(len(sizes)), 2):
+        assert sum(sizes[first : last + 1]) <= readable_at[last] - readable_at[first] + 2
 
 
-@given(rate=st.floats(0.5, 10_000), batches=EVERY_BATCH)
-def test_whoever_waits_as_told_may_pass(rate: float, batches: list[tuple[int, float]]) -> None:
-    now = 0.0
-    bucket = TokenBucket(rate, now)
-    for amount, _ in batches:
-        wait = bucket.wait(now)
-        assert wait <= max(size for size, _ in batches) / rate + 1e-6
-        now += wait
-        bucket.take(amount, now)
+@pytest.mark.parametrize("duration", [0, 0.2, 0.5])
+def test_the_time_of_commits_does_not_lower_the_pace(duration: float) -> None:
+    clock = Clock()
+    limit, began = RateLimit(clock=clock), clock.now
+    written = sum(write_transaction(limit, clock, 0.5, duration) for _ in range(100))
+    assert clock.now - began <= written
+
+
+def test_a_record_that_is_larger_than_the_pace_is_written_alone_and_waited_for() -> None:
+    clock = Clock()
+    limit = RateLimit(clock=clock)
+    assert write_transaction(limit, clock, 60, 0) == 60
+    assert limit.wait() == pytest.approx(59.5)
 
 
 def test_without_a_file_nothing_waits() -> None:
     limit = RateLimit()
-    limit.take(10**9, 10**12)
+    assert limit.ceiling is None
+    assert limit.admit(0.0)
+    limit.end_transaction()
     assert limit.wait() == 0
 
 
-def test_a_worker_has_its_part_of_the_whole_and_follows_a_change(tmp_path: Path) -> None:
+def test_a_worker_has_its_part_of_the_whole_and_follows_a_change_in_its_next_session(tmp_path: Path) -> None:
     file, clock = tmp_path / "pace.json", Clock()
-    file.write_text(Rates(records=100).to_json())
+    file.write_text(Rates(bytes=100).to_json())
     limit = RateLimit(file, part=0.25, clock=clock)
-    limit.take(1000, 1)
-    assert limit.wait() == pytest.approx(40)
-    file.write_text(Rates(records=400, bytes=50).to_json())
+    assert limit.ceiling == Ceiling(None, 25)
+    write_transaction(limit, clock, 1000, 0)
+    file.write_text(Rates(records=400, bytes=50_000).to_json())
     clock.now += 2
-    assert limit.wait() == pytest.approx(950 / 100)
-    limit.take(0, 500)
-    assert limit.wait() == pytest.approx(500 / 12.5)
+    assert limit.wait() > 900
+    assert limit.has_new_ceiling
+    limit.begin_session()
+    assert (limit.ceiling, limit.has_new_ceiling) == (Ceiling(100, 12_500), False)
+    assert limit.wait() == pytest.approx(0.5)
     file.unlink()
-    clock.now += 2
-    assert limit.wait() == 0
+    limit.begin_session()
+    assert limit.ceiling is None
+
+
+def test_a_transaction_whose_end_is_in_doubt_counts() -> None:
+    limit = RateLimit(clock=Clock())
+    limit.admit(3)
+    limit.begin_session()
+    assert limit.wait() == pytest.approx(2.5)
 
 
 def test_what_makes_it_hold_is_the_same_for_each_worker_and_may_come_and_go(tmp_path: Path) -> None:
@@ -104,7 +131,7 @@ def test_what_cannot_be_read_changes_nothing(tmp_path: Path, bad: str) -> None:
     file, clock = tmp_path / "pace.json", Clock()
     file.write_text(Rates(records=1).to_json())
     limit = RateLimit(file, clock=clock)
-    limit.take(10, 1)
     file.write_text(bad)
     clock.now += 2
-    assert limit.wait() == pytest.approx(8)
+    limit.begin_session()
+    assert limit.ceiling == Ceiling(1, None)

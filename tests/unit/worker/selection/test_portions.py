@@ -1,0 +1,67 @@
+"""Batches that are split for a ceiling: the same records and counts, in portions that can each be committed."""
+
+from dataclasses import replace
+
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from sluice.kafka.records.compression import ZSTD
+from sluice.plan.key_placement import KeyPlacement
+from sluice.plan.replay.position.offset_metadata import Counts
+from sluice.worker.pace.ceiling import Ceiling
+from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, DeadLetterTopic, RecordRules, ValueRule
+from sluice.worker.selection.routing import KeyRouting
+from tests.unit.worker.selection.test_opened_batches import LIMIT, Laid, log_bytes
+from tests.unit.worker.selection.test_routing import letters, rows_by_destination, told
+from tests.unit.worker.selection.test_schema_validation import SCHEMA, logs
+
+RULES = (
+    NO_RULES,
+    RecordRules(key=BytesMatch(prefix=("a",)), mark="ns/job"),
+    RecordRules(values=ValueRule(SCHEMA, "DeadLetter", dead_letters=DeadLetterTopic("dead", "id", LIMIT, "ns/job"))),
+)
+CEILINGS = (Ceiling(0.3, None), Ceiling(7, None), Ceiling(None, 600), Ceiling(10, 1024))
+
+
+def select(selection, log, position=0):
+    return list(selection.output_batches(memoryview(bytearray(log_bytes(log))), position, ()))
+
+
+def list_sets(batches):
+    """The batches that have to be committed together."""
+    ends = [number + 1 for number, batch in enumerate(batches) if batch.ends]
+    return [batches[begin:end] for begin, end in zip([0, *ends], ends, strict=False)]
+
+
+@given(
+    logs,
+    st.sampled_from(RULES),
+    st.sampled_from([None, KeyRouting(KeyPlacement(3), 0)]),
+    st.sampled_from(CEILINGS),
+    st.data(),
+)
+@settings(deadline=None)
+def test_a_worker_that_restarts_after_any_portion_writes_and_counts_the_same(log, rules, routing, ceiling, data):
+    unlimited = PartitionSelection(10**6, None, None, LIMIT, "t-3", rules, "t/3", routing=routing)
+    limited = replace(unlimited, ceiling=ceiling)
+    sets = list_sets(select(limited, log))
+    for together in sets:
+        records = sum(batch.records for batch in together) + len(letters(together))
+        seconds = ceiling.count_seconds(records, sum(batch.size for batch in together))
+        assert [batch.pace_seconds for batch in together] == [seconds, *[0] * (len(together) - 1)]
+        assert seconds <= 0.5 or records == 1
+    committed = [batch for together in sets[: data.draw(st.integers(1, len(sets)))] for batch in together]
+    written, expected = committed + select(limited, log, committed[-1].next_offset), select(unlimited, log)
+    assert rows_by_destination(written) == rows_by_destination(expected)
+    assert (told(written), letters(written)) == (told(expected), letters(expected))
+    assert written[-1].next_offset == expected[-1].next_offset
+
+
+def test_a_large_compressed_batch_becomes_full_portions_and_small_ones_stay_as_they_are():
+    large, small = (Laid([(b"k", b"value", [], number) for number in range(count)], ZSTD) for count in (7000, 60))
+    selection = PartitionSelection(10**6, None, None, LIMIT, "t-3", ceiling=Ceiling(200, None))
+    batches = select(selection, [large, small])
+    assert [batch.records for batch in batches] == [100] * 70 + [60]
+    assert log_bytes([large, small]).endswith(bytes(batches[-1].view))
+    assert sum((batch.counts() for batch in batches), Counts()).records == 7060
