@@ -18,6 +18,7 @@ from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.conditions import make_condition, write_fields
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.replays_and_groups import count_replay_writes
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
@@ -37,6 +38,7 @@ from sluice.plan.backpressure.messages import (
     summarize_backpressure,
     warn_of_loosened_quota,
 )
+from sluice.plan.backpressure.replays import ReplayWrites
 from sluice.plan.backpressure.user_quota import (
     PRODUCER_RATE,
     STEP,
@@ -230,6 +232,7 @@ class BackpressureStep(GroupStep):
         super().__init__(context)
         self._rates = WriteRates(context)
         self._trends: dict[Key, LagTrend] = {}
+        self._replay_writes: dict[Key, ReplayWrites] = context.index.make_cluster_cache()
 
     def wants(self, group: ConsumerGroup) -> bool:
         """Whether the group has backpressure."""
@@ -237,6 +240,8 @@ class BackpressureStep(GroupStep):
 
     async def run(self, scan: GroupScan) -> Reports:
         """Raise, lower or keep the quotas that each group requests on its Users."""
+        writes = self._replay_writes.setdefault(scan.cluster.key, ReplayWrites())
+        count_replay_writes(self._context, scan.cluster, writes, scan.now)
         pressures = [self._assess_group(scan, g, wanted) for g in scan.groups if (wanted := g.group.spec.backpressure)]
         users = {user.key: user for pressure in pressures for user in pressure.users_to_measure(scan.now)}
         try:
@@ -259,7 +264,8 @@ class BackpressureStep(GroupStep):
         situation = PressureState()
         if Cause.LAG in causes and observed.verdict is not None:
             trend = self._trends.setdefault(group.key, LagTrend())
-            situation = trend.assess(group, observed.lags, observed.committed, scan.ends, scan.topics, scan.now)
+            writes = self._replay_writes[scan.cluster.key]
+            situation = trend.assess(group, observed.lags, observed.committed, scan.ends, scan.topics, writes, scan.now)
             if observed.verdict.within:
                 situation = replace(situation, behind=False)
         situation = replace(situation, disk_low=Cause.DISK in causes and _is_disk_low(scan.cluster, before))

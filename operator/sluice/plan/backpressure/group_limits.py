@@ -18,6 +18,7 @@ from sluice.api.duration import milliseconds
 from sluice.api.group import LagObjective
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.plan.backpressure.group_rates import GroupProgress, GroupRates
+from sluice.plan.backpressure.replays import ReplayWrites
 from sluice.plan.backpressure.user_quota import STEP, halve_rate
 from sluice.plan.group.lag import Lags, PartitionEnds, UnknownLag, assess_group_lag, assess_lag
 from sluice.plan.kafka_types import TopicPartition
@@ -51,9 +52,10 @@ class PressureState:
         behind: the group misses its objective.
         disk_low: a broker's disk is nearly full.
         relief: whether slower producers would help it.
-        pace: its latest pace in the partitions that it can read; None if that isn't known.
+        pace: its latest pace in the partitions that it can read, without replays' records; None if that isn't known.
         lasting: relief has been useful for the whole waiting time, and the lag hasn't fallen.
         near: the lag is above half of the objective.
+        replays: the ReplayJobs whose records keep the lag from falling.
     """
 
     behind: bool | None = False
@@ -62,6 +64,7 @@ class PressureState:
     pace: GroupRates | None = None
     lasting: bool = False
     near: bool = False
+    replays: tuple[Key, ...] = ()
 
     @property
     def cause(self) -> Cause | None:
@@ -149,7 +152,8 @@ def _choose_move(situation: PressureState, share: float, changed_at: datetime) -
             return _Move.STAY
         if pace.consumed > pace.arrived * min(1 / share, AMPLE_LEAD):
             return _Move.UP
-        return _Move.DOWN if pace.consumed <= pace.arrived * LEAST_LEAD else _Move.STAY
+        is_too_slow = pace.consumed <= pace.arrived * LEAST_LEAD
+        return _Move.DOWN if is_too_slow and not situation.replays else _Move.STAY
     grows = pace is not None and pace.arrived > pace.consumed * LEAST_LEAD
     return _Move.STAY if situation.near and grows else _Move.UP
 
@@ -201,6 +205,7 @@ class LagTrend:
         committed: Mapping[TopicPartition, int],
         ends: Mapping[TopicPartition, PartitionEnds],
         topics: Container[str],
+        writes: ReplayWrites,
         now: datetime,
     ) -> PressureState:
         """Decide whether the group's lag calls for backpressure. Records that it may never read don't count."""
@@ -226,11 +231,19 @@ class LagTrend:
         # Quiet partitions count for the pace: consumers may work those off first.
         readable = [place for place, lag in lags.items() if not lag.blocked]
         # The shorter windows tell of consumers that have come back during the waiting time.
-        paces = [progress.pace(readable, max(window, STEP)) for window in (STEP, wait / 3, wait)]
-        waited = self._useful_since is not None and now - self._useful_since >= wait
-        lasting = waited and not any(pace is None or pace.falling for pace in paces)
+        paces = [pace for window in (STEP, wait / 3, wait) if (pace := progress.pace(readable, max(window, STEP)))]
         near = _is_near(objective, at_commits)
-        return PressureState(behind, relief=relief, pace=paces[0], lasting=lasting, near=near)
+        if not paces:
+            return PressureState(behind, relief=relief, near=near)
+        shares = [writes.find_share(group.spec.topics, len(readable), pace.since) for pace in paces]
+        replays: tuple[Key, ...] = ()
+        if relief is SlowingBenefit.USEFUL and not paces[0].falling:
+            causes = (share.replays for share, pace in zip(shares, paces, strict=True) if share.causes_lag(pace))
+            replays = next(causes, ())
+        waited = self._useful_since is not None and now - self._useful_since >= wait
+        lasting = waited and not replays and not any(pace.falling for pace in paces)
+        own = shares[0].subtract_from(paces[0])
+        return PressureState(behind, relief=relief, pace=own, lasting=lasting, near=near, replays=replays)
 
 
 def _is_near(objective: LagObjective, lags: Lags) -> bool:

@@ -20,7 +20,7 @@ QUIET: Final = timedelta(minutes=10)
 """Time without a new record after which slowing producers can't lower a partition's lag."""
 _SHORTEST: Final = timedelta(seconds=5)
 """Least time between two samples that are compared."""
-_LONGEST_GAP: Final = timedelta(minutes=2)
+LONGEST_GAP: Final = timedelta(minutes=2)
 """Time between two scans after which the earlier samples are dropped: commits in between weren't seen."""
 _LONGEST_PATIENCE: Final = timedelta(minutes=15)
 """A commit is overdue after twice the group's recent interval, and after this time at the latest."""
@@ -103,7 +103,7 @@ class GroupProgress:
 
 def _continues(last: _Sample, end: int, offset: int | None, lag: Lag, now: datetime) -> bool:
     known = lag.records is not None and last.lag.records is not None
-    return known and end >= last.end and (offset or 0) >= (last.offset or 0) and abs(now - last.at) <= _LONGEST_GAP
+    return known and end >= last.end and (offset or 0) >= (last.offset or 0) and abs(now - last.at) <= LONGEST_GAP
 
 
 def _usable_samples(samples: Sequence[_Sample]) -> Sequence[_Sample]:

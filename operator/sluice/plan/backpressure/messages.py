@@ -123,7 +123,8 @@ def _describe_slowing(state: BackpressureStatus, situation: PressureState, now: 
     if situation.disk_low:
         return Reason.DISK_FILLING, f"a broker's disk may run out of room, so {slowing}"
     if situation.behind and situation.relief is not SlowingBenefit.USELESS:
-        return Reason.LAGGING, f"the group is behind its objective, so {slowing}"
+        replays = f". {_name_replays(situation)}, so the limits fall no further" if situation.replays else ""
+        return Reason.LAGGING, f"the group is behind its objective, so {slowing}{replays}"
     if situation.unknown:
         return (
             Reason.LAG_UNKNOWN,
@@ -131,6 +132,11 @@ def _describe_slowing(state: BackpressureStatus, situation: PressureState, now: 
             f"and end at {format_time(state.until or now)}",
         )
     return Reason.RECOVERING, f"recovering: {slowing} for now, and allows more step by step"
+
+
+def _name_replays(situation: PressureState) -> str:
+    names = [f"{key.namespace}/{key.name}" for key in situation.replays]
+    return f"The lag comes from the records of {name_items('ReplayJob', names)}"
 
 
 def _describe_idle(
@@ -146,6 +152,11 @@ def _describe_idle(
         return Reason.NOT_NEEDED, "no User is slowed"
     reason = Reason.DISK_FILLING if situation.disk_low else Reason.LAGGING
     cause = "a broker's disk may run out of room" if situation.disk_low else _BEHIND
+    if situation.replays and not situation.disk_low:
+        return Reason.CANNOT_SLOW, (
+            f"{cause}. {_name_replays(situation)}, so no User is slowed. To let a running replay wait for the group,"
+            " set its spec.pace.holdWhile.consumerGroup"
+        )
     start = (state.behind_since or now) + waiting_time(backpressure)
     if not situation.disk_low and now < start:
         return reason, f"{cause}. More consumers can help until {format_time(start)}; then Sluice slows producers"

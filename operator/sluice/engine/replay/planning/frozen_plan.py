@@ -21,7 +21,9 @@ from sluice.engine.replay.planning.schemas import schemas_of, shares_registry
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.replays_and_groups import list_groups_with_backpressure
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
+from sluice.plan.backpressure.replays import warn_of_backpressure
 from sluice.plan.replay.planning.changed_spec import AlreadyCopied
 from sluice.plan.replay.planning.frozen_plan import (
     PlanResult,
@@ -34,7 +36,7 @@ from sluice.plan.replay.planning.live_writers import LIVE_WITHIN
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
 from sluice.plan.replay.planning.target import destination_cluster
-from sluice.plan.replay.planning.topics import split_by_source
+from sluice.plan.replay.planning.topics import split_by_source, written_topics
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.schema.schema import Schemas
 from sluice.plan.topic.until_consumed import trim_delay_ms
@@ -96,6 +98,9 @@ async def _observe_sources(
     is_frozen: bool = False,
 ) -> list[PlanInput]:
     known, parts = await known_snapshots(kafkas, job, context.fence, now), split_by_source(job)
+    target = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
+    groups = list_groups_with_backpressure(context, target)
+    notes = [*notes, *warn_of_backpressure(written_topics(job.spec), job.spec.pace, groups)]
 
     async def observe(part: ReplayJob) -> PlanInput:
         own = own_settings_in(context.index, cluster_key(destination_cluster(job.spec), job.namespace))

@@ -1,0 +1,146 @@
+"""Replays that write to a group's topics. Slower producers don't lower the lag that these cause."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final, NamedTuple
+
+from sluice.api.backpressure import Cause
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.replay_pace import LagHold, Pace
+from sluice.plan.backpressure.group_rates import LONGEST_GAP, LONGEST_WINDOW, GroupRates
+from sluice.plan.group.start_positions import group_id
+from sluice.plan.text import name_items
+
+_SHORTEST: Final = timedelta(seconds=5)
+"""Least time between two counts that are compared. A ReplayJob's progress is about two seconds old."""
+_TRANSACTIONS_PER_SECOND: Final = 4
+"""About the most that a worker commits. Each leaves a marker in its partitions, which counts as an arrived record."""
+_SUGGESTED_LAG: Final = 1000
+"""The ``lagAbove`` that is suggested for a group whose objective has no ``maxRecords``."""
+
+
+class WritingReplay(NamedTuple):
+    """A Copy or a Redrive, the topics that it writes to, and the number of its workers."""
+
+    key: Key
+    topics: Collection[str]
+    workers: int
+
+
+class _Interval(NamedTuple):
+    """The records a second that replays wrote between two counts, of which the later one was at ``end``."""
+
+    end: datetime
+    rates: Sequence[tuple[WritingReplay, float]]
+
+
+class ReplayShare(NamedTuple):
+    """The most offsets a second that ``replays`` added to a group's topics."""
+
+    rate: float
+    replays: tuple[Key, ...]
+
+    def subtract_from(self, pace: GroupRates) -> GroupRates:
+        """The group's pace with only the records that didn't come from the replays."""
+        return pace._replace(arrived=max(0.0, pace.arrived - self.rate))
+
+    def causes_lag(self, pace: GroupRates) -> bool:
+        """Whether the group would catch up without the replays, or most of what arrives is theirs."""
+        return self.rate > 0 and self.subtract_from(pace).arrived < max(pace.consumed, self.rate)
+
+
+class ReplayWrites:
+    """The recent writes of all replays to one cluster, from the counts of records in their statuses."""
+
+    def __init__(self) -> None:
+        self._counted_at: datetime | None = None
+        self._counts: Mapping[Key, int] = {}
+        self._intervals: list[_Interval] = []
+
+    def add_counts(
+        self, counts: Mapping[Key, int], describe: Callable[[Key], WritingReplay | None], now: datetime
+    ) -> None:
+        """Note how many records each ReplayJob has written in all. ``describe`` gives None for another target."""
+        passed = None if self._counted_at is None else now - self._counted_at
+        if passed is not None and abs(passed) < _SHORTEST:
+            return
+        rates = []
+        if passed is not None and _SHORTEST <= passed <= LONGEST_GAP:
+            for key, count in counts.items():
+                before = self._counts.get(key, 0)
+                added = count - before if count >= before else count  # it was created again
+                if added and (replay := describe(key)) is not None:
+                    rates.append((replay, added / passed.total_seconds()))
+        self._counted_at, self._counts = now, counts
+        self._intervals = [interval for interval in self._intervals if now - interval.end <= LONGEST_WINDOW]
+        if rates:
+            self._intervals.append(_Interval(now, rates))
+
+    def find_share(self, topics: Collection[str], partitions: int, since: datetime) -> ReplayShare:
+        """The highest rate from ``since`` on in ``topics``, which have so many ``partitions``.
+
+        It is too high rather than too low, so that no producer is slowed in doubt. All of a replay's records count,
+        also those for its other targets.
+        """
+        highest, replays = 0.0, set()
+        for interval in self._intervals:
+            if interval.end <= since:
+                continue
+            total = 0.0
+            for replay, rate in interval.rates:
+                if any(topic in topics for topic in replay.topics):
+                    total += rate + min(rate, _TRANSACTIONS_PER_SECOND * replay.workers * partitions)
+                    replays.add(replay.key)
+            highest = max(highest, total)
+        return ReplayShare(highest, tuple(sorted(replays)))
+
+
+def warn_of_backpressure(topics: Collection[str], pace: Pace | None, groups: Sequence[ConsumerGroup]) -> list[str]:
+    """The warning in a replay's plan about ``groups`` that read ``topics``, and rely on backpressure for their lag."""
+    hold = pace.hold_while.consumer_group if pace and pace.hold_while else None
+    exposed = {
+        group_id(group): group
+        for group in groups
+        if _has_backpressure_for_lag(group) and any(topic in topics for topic in group.spec.topics)
+        if hold is None or not _keeps_objective(hold, group, topics)
+    }
+    if not exposed:
+        return []
+    # A replay waits for one group only, and can't read the lag of a share group.
+    suggested = {
+        name: _SUGGESTED_LAG if (limit := _find_max_records(group)) is None else max(1, limit // 2)
+        for name, group in sorted(exposed.items())
+        if not group.spec.is_share and (hold is None or hold.group == name)
+    }
+    remedy = "keep spec.pace.recordsPerSecond below what the consumers can read in addition"
+    if suggested:
+        name = min(suggested, key=suggested.__getitem__)
+        setting = f"{{consumerGroup: {{group: {json.dumps(name)}, lagAbove: {suggested[name]}}}}}"
+        remedy = f"set spec.pace.holdWhile: {setting}"
+        if _find_max_records(exposed[name]) is None:
+            remedy += ", or a lower lagAbove if the group reads fewer records in its maxSeconds"
+    return [
+        f"{name_items('group', sorted(exposed), 'use')} backpressure, which doesn't slow producers for lag that a"
+        f" replay causes. To stay within the lag objective, {remedy}"
+    ]
+
+
+def _has_backpressure_for_lag(group: ConsumerGroup) -> bool:
+    wanted, objective = group.spec.backpressure, group.spec.lag_objective
+    if wanted is None or objective is None or group.deleting or Cause.LAG not in (wanted.causes or list(Cause)):
+        return False
+    return objective.max_records is not None or objective.max_seconds is not None
+
+
+def _keeps_objective(hold: LagHold, group: ConsumerGroup, topics: Collection[str]) -> bool:
+    """Whether a replay to ``topics`` waits for the group before its lag is above ``maxRecords``."""
+    limit = _find_max_records(group)
+    watches_targets = hold.topics is None or any(topic in topics for topic in hold.topics)
+    return hold.group == group_id(group) and watches_targets and (limit is None or hold.lag_above <= max(1, limit))
+
+
+def _find_max_records(group: ConsumerGroup) -> int | None:
+    return group.spec.lag_objective.max_records if group.spec.lag_objective else None
