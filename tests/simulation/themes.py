@@ -17,6 +17,7 @@ from tests.simulation.subjects.lifetimes import LIFETIMES
 from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.operations import OPERATIONS
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
+from tests.simulation.subjects.pace import PACE
 from tests.simulation.subjects.positions import Positions
 from tests.simulation.subjects.production import PRODUCTION
 from tests.simulation.subjects.replays.copies import Copies
@@ -54,7 +55,8 @@ THEMES = {
     "starts": (ExternalCluster, ReplayWorkers, *STARTS),
     "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
     "lifetimes": (ExternalCluster, *LIFETIMES),
-    "lag": (ExternalCluster, ServiceFaults, GitOps, Consumers, Lag),
+    "lag": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, Consumers, Lag),
+    "pace": (ExternalCluster, ReplayWorkers, *PACE),
     "erasures": (*COMMON, Retention, Erasures),
     "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies, Traces),
     "copying": (ExternalCluster, ReplayWorkers, Copying),
@@ -77,6 +79,7 @@ LENGTHS = {
     "starts": 20,
     "copying": 4,
     "letters": 3,
+    "pace": 2,
     "formats": 3,
     "shared": 10,
     "lifetimes": 5,

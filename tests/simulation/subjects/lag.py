@@ -11,6 +11,7 @@ from tests.simulation.kafka import NO_TIMESTAMP, Change, NewRecord, RefusalError
 from tests.simulation.subject import Subject, action, to_seconds
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.consumers import list_unread, to_group_key
+from tests.simulation.subjects.pace.sources import prepare_backfill
 
 CLICKS, ANALYTICS = "clicks", "analytics"
 GROUP, TRACKER = to_group_key(ANALYTICS), Key("User", "billing", "tracker")
@@ -34,6 +35,7 @@ class Moment(NamedTuple):
         least_share: the same, of the records that Sluice can't overlook.
         backlog: records that the consumers have yet to read; None while they are stopped.
         idle: whether they have read and committed all that they can get.
+        replayed: records that a replay has added to the topic so far.
     """
 
     time: float
@@ -44,6 +46,7 @@ class Moment(NamedTuple):
     writes: bool
     in_transaction: bool
     quota: float | None
+    replayed: int
 
 
 def _is_uneventful(moment):
@@ -62,6 +65,7 @@ class Lag(Subject):
         self._transaction, self._credit = None, 0.0
         self._moments, self._setting = [], None
         self._was_restored = False
+        self._backfill, self._flooded_at = None, 0.0
 
     def prepare(self):
         kafka = self.simulation.kafka
@@ -108,8 +112,16 @@ class Lag(Subject):
     def flood(self, records, watched):
         """Another producer leaves a backlog."""
         self._write(0, records, "now", b"click")
+        self._flooded_at = self.simulation.now
         self._note_moment(0)  # fast consumers have read it by the next tick
         self.watch(time=watched, then=0)
+
+    @action(0.15, when=lambda lag, **_: lag._is_watched() and not lag._backfill, way=("Copy", "Redrive"))
+    def backfill(self, way):
+        """A replay writes five records a second for longer than ``after``. It is dear, so a history has one at most."""
+        spec = prepare_backfill(self.simulation.kafka, "old-clicks", CLICKS, way, seconds=AFTER + 60, every=10)
+        self._backfill = self.simulation.workers.create("backfill", spec)
+        self.watch(time="4m", then=0)
 
     @action(2, speed=(0.4, 1.0, 1.0, 2.0, None))
     def scale(self, speed):
@@ -212,6 +224,7 @@ class Lag(Subject):
                 bool(self._partitions) and not self._is_in_transaction(),
                 self._is_in_transaction(),
                 self._get_quota(),
+                (self._backfill.status.get("progress") or {}).get("records", 0) if self._backfill else 0,
             )
         )
 
@@ -279,9 +292,14 @@ class Lag(Subject):
             edge = NOTICED // self.tick_seconds
             if None not in backlogs and max(backlogs[-edge:]) + 40 < backlogs[0]:
                 simulation.violate("nobody is slowed for a consumer that catches up", f"{backlogs[::4]}: {message}")
+            # A flood counts for as long as `after`, from the consumers' last commit.
+            replayed = moments[-len(moments) // 6].replayed - moments[len(moments) // 3].replayed
+            if replayed >= 200 and simulation.now - self._flooded_at > AFTER + 300:
+                simulation.violate("nobody is slowed for lag that a replay causes", message)
 
         def is_abandoned(moment):
-            return moment.backlog is None and moment.least_share > 1.3 and moment.writes and not moment.quota
+            is_behind = moment.least_share > 1.3 and moment.replayed == self._moments[-1].replayed
+            return moment.backlog is None and is_behind and moment.writes and not moment.quota
 
         logs = simulation.kafka.topics[CLICKS].partitions
         has_offsets = all(log.place in simulation.consumers.get_offsets(ANALYTICS) for log in logs)
