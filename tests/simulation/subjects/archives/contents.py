@@ -37,7 +37,7 @@ class ArchiveContents(Subject):
         self.points, self.newest, self.timelines = {}, None, 0
         self._history = self.simulation.clients.history
         self._repository = self._looked_at = None
-        self._digests, self._followed_since = {}, {}
+        self._digests, self._followed, self._followed_since = {}, set(), {}
         self._last_change, self._last_time = 0, self.simulation.now
 
     def check(self):
@@ -112,7 +112,9 @@ class ArchiveContents(Subject):
     async def _take_commit(self, commit):
         time = commit.time_ms / 1000
         self._digests[commit.number] = commit.digest
-        self._followed_since = {at: self._followed_since.get(at, time) for at in commit.names}
+        # A point that was pending when the writer left a topic still has that topic, so earlier times are kept.
+        self._followed_since |= dict.fromkeys(commit.names.keys() - self._followed, time)
+        self._followed = set(commit.names)
         if commit.gaps or commit.chunks:
             self._last_change = commit.number
         for gap in commit.gaps:
@@ -156,6 +158,7 @@ class ArchiveContents(Subject):
     def _check_point(self, commit, topic):
         history, (first, last) = self._history.topics[topic.topic_id], find_span(commit)
         place, violate = f"{topic.name} at commit {commit.number}", self.simulation.violate
+        followed_since = self._followed_since.get(topic.topic_id, first)
         if dict(topic.config) not in list_values_between(history.settings, first, last):
             violate("a restore point has the topics' settings", f"{place}: {topic.config}")
         for (group, partition), offsets in history.offsets.items():
@@ -168,9 +171,7 @@ class ArchiveContents(Subject):
                     continue
                 if partition >= len(topic.ends) or one.record.offset >= topic.ends[partition]:
                     violate("a restore point has all that came before its time", f"{place} ends before {one}")
-                is_excused = (
-                    one.cause == "compaction" or one.removed <= self._followed_since[topic.topic_id] + _ROUNDING
-                )
+                is_excused = one.cause == "compaction" or one.removed <= followed_since + _ROUNDING
                 is_excused |= self.simulation.expiry.may_be_erased(history, one)
                 if one.archived == math.inf and not (one.is_in_gap or is_excused):
                     violate("the archive has each committed record, or tells a gap", f"{place}: {one}")

@@ -176,8 +176,11 @@ class Disasters(Subject):
                 simulation.wait(60)
 
     def heal(self):
+        """Git is applied again, since a backup of Kubernetes may have brought back the restore's ``replayPolicy``."""
         self.simulation.wait(10)
         self._mend_restores()
+        if "replayPolicy" in self.simulation.get(CLUSTER)["spec"]:
+            self.simulation.apply_manifest(self.simulation.manifests[CLUSTER])
 
     def check_calm(self):
         self._begin_expired_restores_again()

@@ -16,6 +16,7 @@ from tests.simulation import processes
 from tests.simulation.bucket import MemoryBucket, MemoryVault
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.clients import CLICKS, CUSTOMERS, LABELS, NAMES, ORDERS
+from tests.simulation.subjects.archives.decoding import decode_once
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.faults import Faults
 
@@ -115,6 +116,7 @@ class ArchiveStorage(Subject):
         self.root_keys, self._in_secret = {}, []
         self._deleted, self._breaches = set(), []
         self._numbers = itertools.count(1)
+        simulation.keep(decode_once())
         for module in (archives, process, maintenance):
             simulation.keep(patch.object(module, "open_store", self._open_store))
         simulation.keep(patch.object(access, "VaultRootKey", lambda _: self.vault))
