@@ -16,6 +16,7 @@ from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError, BucketRefusedError
 from sluice.engine.archive.grants import withdraw_grants
 from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError, search_batches
+from sluice.engine.erasure.shared_reading import SearchPurpose, SoughtKey
 from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.archives import NoArchiveError
 from sluice.engine.runtime.errors import WaitingError
@@ -244,7 +245,9 @@ class ErasureArchives:
     async def _search_topic(
         self, repository: ArchiveRepository, topic_id: str, reader: ErasureReader, key: bytes, *, any_id: bool
     ) -> list[KeySearch]:
-        known = reader.find_progress(f"{repository.identity.archive_id} {topic_id}")
+        known = reader.find_progress(
+            SearchPurpose("archive", f"{repository.identity.archive_id} {topic_id}", key, any_id)
+        )
         for number, extent in (await repository.catalog.extents(topic_id)).items():
             known.setdefault(
                 span := ReplicaSpan(number),
@@ -255,7 +258,9 @@ class ErasureArchives:
             async for chunk in chunks:
                 search = known[ReplicaSpan(chunk.place.partition)]
                 try:
-                    await search_batches(await repository.read_chunk(chunk), search, key, "an archived batch")
+                    await search_batches(
+                        await repository.read_chunk(chunk), [SoughtKey(search, key)], "an archived batch"
+                    )
                 except CorruptBatchError as error:
                     raise WaitingError(Reason.ARCHIVE_DAMAGED, f"the archive can't be searched: {error}") from error
                 if search.records and not any_id:

@@ -21,7 +21,8 @@ from sluice.engine.erasure.audit import audit_erasure_result
 from sluice.engine.erasure.copies import find_copies, has_new_copies
 from sluice.engine.erasure.key import delete_key, read_key
 from sluice.engine.erasure.observation import observe_erasure
-from sluice.engine.erasure.search_and_tombstones import ErasureReader, Progress, UnfinishedError
+from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError
+from sluice.engine.erasure.shared_reading import ErasureProgress, OtherErasures
 from sluice.engine.erasure.status import report_erasure_result, save_erasure_status
 from sluice.engine.erasure.steps import KEEP_READING, ErasureRun
 from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
@@ -57,7 +58,7 @@ class ErasureReconciler:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._progress: dict[Key, tuple[str, Progress]] = {}
+        self._progress: dict[Key, ErasureProgress] = {}
         """Each Erasure's UID and unfinished searches."""
         context.index.subscribe(self._on_index_change)
 
@@ -106,7 +107,7 @@ class ErasureLifecycle:
 
     context: Context
     erasure: Erasure
-    progress: dict[Key, tuple[str, Progress]]
+    progress: dict[Key, ErasureProgress]
     seconds: float
     result: ErasureResult = field(init=False)
 
@@ -269,9 +270,25 @@ class ErasureLifecycle:
 
     def _reader(self, admin: KafkaAdmin) -> ErasureReader:
         key, uid = self.erasure.key, self.erasure.uid
-        if key not in self.progress or self.progress[key][0] != uid:
-            self.progress[key] = uid, {}
-        return ErasureReader(self.context, admin, self.progress[key][1], time.monotonic() + self.seconds)
+        if key not in self.progress or self.progress[key].uid != uid:
+            self.progress[key] = ErasureProgress(uid)
+        searching = [progress for other, progress in self.progress.items() if other != key and progress.searches]
+        others = OtherErasures(searching, self._wake_others)
+        return ErasureReader(self.context, admin, self.progress[key], others, time.monotonic() + self.seconds)
+
+    def _wake_others(self) -> bool:
+        """Queue the topic's other Erasures that may be about to read it; return whether there are any."""
+        erasure = self.erasure
+        bodies = self.context.index.of_cluster(cluster_key(erasure.spec.cluster_ref, erasure.namespace), "Erasure")
+        others = [
+            key_of(body)
+            for body in bodies
+            if body["spec"].get("topic") == erasure.spec.topic and "result" not in (body.get("status") or {})
+            if key_of(body) != erasure.key
+        ]
+        for key in others:
+            self.context.enqueue(key)
+        return bool(others)
 
     async def _connect(self) -> tuple[Cluster, KafkaAdmin]:
         erasure = self.erasure

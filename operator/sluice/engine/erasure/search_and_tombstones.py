@@ -15,6 +15,7 @@ from typing import Final
 from sluice.api.capabilities import Capability
 from sluice.api.erasure import RecordPlace
 from sluice.api.reasons import Reason
+from sluice.engine.erasure.shared_reading import LEAD_SECONDS, ErasureProgress, OtherErasures, SearchPurpose, SoughtKey
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
@@ -46,8 +47,8 @@ _MAX_WAIT_MS: Final = 500
 _TURN_SECONDS: Final = 0.01
 """Longest time for which a search keeps the event loop busy."""
 _STALLED_SECONDS: Final = 5.0
-Progress = dict[str, dict[ReplicaSpan, KeySearch]]
-"""Unfinished searches of one erasure, by their purpose and span."""
+NEXT_TURN_SECONDS: Final = 0.05
+"""Pause after which a search continues: the topic's other erasures have their turn in it."""
 
 
 class TaskYielder:
@@ -64,40 +65,47 @@ class TaskYielder:
 
 
 class UnfinishedError(Exception):
-    """A search has used up the time of this reconciliation, and continues in the next one."""
+    """A search has used up the time of this reconciliation, or waits for others. It continues in ``seconds``."""
 
-    def __init__(self, percent: int) -> None:
+    def __init__(self, percent: int, seconds: float = NEXT_TURN_SECONDS) -> None:
         super().__init__(f"{percent} % read")
         self.percent = percent
+        self.seconds = seconds
 
 
 class ErasureReader:
     """Searches a topic for a key until the monotonic time ``until``, and writes the key's tombstones."""
 
-    def __init__(self, context: Context, admin: KafkaAdmin, progress: Progress, until: float) -> None:
+    def __init__(
+        self, context: Context, admin: KafkaAdmin, progress: ErasureProgress, others: OtherErasures, until: float
+    ) -> None:
         self._admin = admin
         self._context = context
         self._progress = progress
+        self._others = others
         self.until = until
 
     async def read(
         self,
-        purpose: str,
+        step: str,
         topic: TopicDescription,
         spans: Sequence[ReplicaSpan],
         key: bytes | None,
         *,
         any_id: bool = False,
+        is_long: bool = False,
     ) -> list[KeySearch]:
         """Search the spans for records with the key, or for any records if ``key`` is None.
 
-        Progress is cached by ``purpose`` until `forget`, so the same call continues an unfinished search.
+        Progress is cached by ``step`` until `forget`, so the same call continues an unfinished search. What is read
+        also goes to the searches of other erasures. A search that ``is_long`` waits so that it can share the reading.
 
         Raises:
-            UnfinishedError: the time is over before the spans are read to their ends.
+            UnfinishedError: the spans aren't read to their ends yet.
             WaitingError: some offsets can't be read yet.
             KafkaError: a broker doesn't answer or refuses, or a batch can't be read.
         """
+        purpose = SearchPurpose(step, topic.id, key, any_id)
         known = self.find_progress(purpose)
         new = [span for span in spans if span not in known]
         now = self._context.clock().replace(microsecond=0)
@@ -107,25 +115,29 @@ class ErasureReader:
             end = ends[TopicPartition(topic.name, span.partition)] if span.end is None else span.end
             known[span] = KeySearch(span, span.start, end, now, any_id=any_id)
         readings = [known[span] for span in spans]
+        if not (left := [search for search in readings if not search.done]):
+            return readings
+        if is_long and self._others.is_reading(purpose, {search.span.partition for search in left}):
+            raise UnfinishedError(_measure_percent(readings), LEAD_SECONDS)
+        if is_long and new and self._others.wake():  # they begin their searches before this one reads
+            raise UnfinishedError(_measure_percent(readings))
+        self._progress.leads = None  # after an error, the others don't wait for this search
+        await self._read_spans(topic, left, key)
         if not all(search.done for search in readings):
-            await require_support(self._admin, Capability.ERASURES, [topic])
-            async with self._connect(topic, "reading") as cluster:
-                for reading in (reading for reading in readings if not reading.done):
-                    await self._read_span(cluster, topic, reading, key)
-                    if time.monotonic() > self.until:
-                        break
-        if not all(search.done for search in readings):
-            read = sum(min(search.position, search.end) - search.span.start for search in readings)
-            raise UnfinishedError(100 * read // max(1, sum(search.end - search.span.start for search in readings)))
+            self._progress.leads, self._progress.read_at = purpose if is_long else None, time.monotonic()
+            raise UnfinishedError(_measure_percent(readings))
+        if is_long:
+            self._others.wake()
         return readings
 
-    def find_progress(self, purpose: str) -> dict[ReplicaSpan, KeySearch]:
+    def find_progress(self, purpose: SearchPurpose) -> dict[ReplicaSpan, KeySearch]:
         """The searches for a purpose, as far as they have come."""
-        return self._progress.setdefault(purpose, {})
+        return self._progress.searches.setdefault(purpose, {})
 
     def forget(self) -> None:
         """Discard the read progress once its result has been used, so that the next request reads again."""
-        self._progress.clear()
+        self._progress.searches.clear()
+        self._progress.leads = None
 
     async def write_tombstones(
         self, topic: TopicDescription, partitions: Sequence[int], keys: Mapping[bytes, bytes | None]
@@ -159,17 +171,32 @@ class ErasureReader:
         except (DoubtError, ReplayError) as error:
             raise to_kafka_error(error, what) from error
 
+    async def _read_spans(self, topic: TopicDescription, searches: Sequence[KeySearch], key: bytes | None) -> None:
+        await require_support(self._admin, Capability.ERASURES, [topic])
+        waiting = self._others.list_waiting(topic.id)
+        async with self._connect(topic, "reading") as cluster:
+            for search in searches:
+                others = waiting.get((search.span.partition, search.span.broker), ())
+                await self._read_span(cluster, topic, SoughtKey(search, key), others)
+                if time.monotonic() > self.until:
+                    return
+
     async def _read_span(
-        self, cluster: BrokerConnections, topic: TopicDescription, reading: KeySearch, key: bytes | None
+        self, cluster: BrokerConnections, topic: TopicDescription, own: SoughtKey, others: Sequence[SoughtKey]
     ) -> None:
+        reading = own.search
         place = TopicPartition(topic.name, reading.span.partition)
         broker = cluster.leader(place) if reading.span.broker is None else reading.span.broker
         left = OffsetRange(topic.id, place, reading.position, reading.end)
         async with aclosing(read_range(cluster, broker, left, _FETCH_BYTES, _MAX_WAIT_MS)) as answers:
             async for answer in answers:
-                before, reading.position = reading.position, left.position
+                before = reading.position
+                # A search that is further back would miss the offsets in between.
+                served = [own, *(other for other in others if before <= other.search.position)]
+                for search, _ in served:
+                    search.position = max(search.position, left.position)  # past offsets that Kafka has deleted
                 for part in answer:
-                    await search_batches(part.records, reading, key, str(place))
+                    await search_batches(part.records, served, str(place))
                 left.position = reading.position
                 if reading.position == before:
                     raise WaitingError(
@@ -182,27 +209,51 @@ class ErasureReader:
                     return
 
 
-async def search_batches(data: memoryview, reading: KeySearch, key: bytes | None, where: str) -> None:
-    """Add the records of fetched batches that have the key to ``reading``, and advance it past the batches.
+def _measure_percent(searches: Sequence[KeySearch]) -> int:
+    read = sum(min(search.position, search.end) - search.span.start for search in searches)
+    return 100 * read // max(1, sum(search.end - search.span.start for search in searches))
+
+
+async def search_batches(data: memoryview, searches: Sequence[SoughtKey], where: str) -> None:
+    """Add the records of fetched batches to the searches for their keys, and advance these past the batches.
+
+    Each batch is decompressed and parsed for all searches together.
 
     Raises:
         CorruptBatchError: bytes are damaged.
     """
-    turns, payload = TaskYielder(), split_schema_id(key or b"")[1]
+    turns = TaskYielder()
+    payloads = [split_schema_id(key or b"")[1] for _, key in searches]
     for batch in split_batches(data, where):
-        if batch.records and not batch.control and batch.base_offset < reading.end:
-            reading.latest_ms = max(reading.latest_ms, batch.max_timestamp)
-            for record in each_record(batch) if key is None or _may_have_key(batch, payload) else ():
-                record_key, value = key_and_value(record.content)
-                matches = key is None
-                if key is not None and record_key is not None and record_key.endswith(payload):
-                    matches = reading.match_key(key, record_key, _find_key_header(record), tombstone=value is None)
-                if matches and reading.position <= record.offset < reading.end:
-                    reading.note(record.offset, tombstone=value is None)
-                    reading.position = record.offset + 1
+        due = [
+            (sought, payload)
+            for sought, payload in zip(searches, payloads, strict=True)
+            if not sought.search.done and sought.search.position < batch.next_offset
+        ]
+        inside = [(sought, payload) for sought, payload in due if batch.base_offset < sought.search.end]
+        if inside and batch.records and not batch.control:
+            for (search, _), _ in inside:
+                search.latest_ms = max(search.latest_ms, batch.max_timestamp)
+            present = _find_present(batch, {payload for _, payload in inside})
+            likely = [(sought, payload) for sought, payload in inside if payload in present]
+            for record in each_record(batch) if likely else ():
+                _note_record(record, likely)
                 await turns.pause_if_due()
-        reading.position = max(reading.position, batch.next_offset)
+        for (search, _), _ in due:
+            search.position = max(search.position, batch.next_offset)
         await turns.pause_if_due()
+
+
+def _note_record(record: Record, searches: Sequence[tuple[SoughtKey, bytes]]) -> None:
+    """Add a record to those searches whose key it has. Each comes with its key's bytes without a schema id."""
+    record_key, value = key_and_value(record.content)
+    for (search, key), payload in searches:
+        matches = key is None
+        if key is not None and record_key is not None and record_key.endswith(payload):
+            matches = search.match_key(key, record_key, _find_key_header(record), tombstone=value is None)
+        if matches and search.position <= record.offset < search.end:
+            search.note(record.offset, tombstone=value is None)
+            search.position = record.offset + 1
 
 
 def _find_key_header(record: Record) -> bytes | None:
@@ -217,6 +268,11 @@ def _build_tombstone(key: bytes, header: bytes | None) -> memoryview:
     return content_of(key, None, ERASURE_HEADER, *named)
 
 
-def _may_have_key(batch: RecordBatch, sought: bytes) -> bool:
-    """Whether the batch contains the key's bytes (without a schema id). Most batches needn't be parsed."""
-    return inspect_decompressed(batch.codec, batch.view[HEADER_BYTES:], lambda records: sought in bytes(records))
+def _find_present(batch: RecordBatch, payloads: set[bytes]) -> set[bytes]:
+    """Those of the keys' bytes (without a schema id) that the batch contains. Most batches needn't be parsed."""
+
+    def find(records: bytes | memoryview) -> set[bytes]:
+        whole = bytes(records)
+        return {payload for payload in payloads if payload in whole}
+
+    return inspect_decompressed(batch.codec, batch.view[HEADER_BYTES:], find)

@@ -27,7 +27,7 @@ from sluice.engine.erasure.audit import audit_erasure_start
 from sluice.engine.erasure.copies import find_copies
 from sluice.engine.erasure.key import HMAC_SECRET, RecordKey
 from sluice.engine.erasure.observation import observe_erasure
-from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError
+from sluice.engine.erasure.search_and_tombstones import NEXT_TURN_SECONDS, ErasureReader, UnfinishedError
 from sluice.engine.erasure.status import report_erasure_phase, save_erasure_status
 from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.broken_glass import report_broken_glass
@@ -56,7 +56,9 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 
 _APPROVAL_SECONDS: Final = 60.0
 """Poll interval while approval is awaited. An approval wakes the Erasure at once, a Topic's new policy doesn't."""
-KEEP_READING: Final = Outcome(0.05)
+_LONG_READS: Final = ("search", "begin", "before", "since")
+"""Readings that may cover much of the topic. The others are short, or must be followed by their tombstones at once."""
+KEEP_READING: Final = Outcome(NEXT_TURN_SECONDS)
 """Outcome of an unfinished search: continue as soon as the topic's other erasures have had their turn."""
 
 
@@ -109,7 +111,7 @@ class ErasureRun:
         except UnfinishedError as unfinished:
             phase = ErasurePhase.COMPACTING if self.erasure.status.compaction else ErasurePhase.SEARCHING
             await self._report(phase, f"Sluice searches topic {self._name} for the key: {unfinished.percent} % is read")
-            return KEEP_READING
+            return Outcome(unfinished.seconds)
         return None
 
     def _explain_changed_key(self) -> str | None:
@@ -337,8 +339,10 @@ class ErasureRun:
             await self._save_result(results.proved_result(self._name, plan, self.target, before, since, self._now))
         return []
 
-    async def _read(self, purpose: str, spans: Sequence[key_search.ReplicaSpan]) -> list[key_search.KeySearch]:
-        return await self.reader.read(purpose, self.topic, spans, self.key.value, any_id=self._any_id)
+    async def _read(self, step: str, spans: Sequence[key_search.ReplicaSpan]) -> list[key_search.KeySearch]:
+        return await self.reader.read(
+            step, self.topic, spans, self.key.value, any_id=self._any_id, is_long=step in _LONG_READS
+        )
 
     async def _write_tombstones(self) -> list[RecordPlace]:
         """Write tombstones, unless the Erasure has changed or something forbids it by now, such as a new hold."""

@@ -33,17 +33,20 @@ class WatchedTopic:
 
     Attributes:
         cleans: whether Kafka compacts the topic in each round.
-        fetches: how often the topic was read.
+        fetches: how often the topic was read, and ``fetched_bytes`` how much of it.
         effect: called before and after each write of an erasure.
     """
 
     log: Topic
     cleans: bool = True
     fetches: int = 0
+    fetched_bytes: int = 0
     effect: Callable[[], None] = lambda: None
 
     def count_fetch(self, reply, _):
-        self.fetches += any(one.topic_id == self.log.uuid for one in reply.responses)
+        own = [one for one in reply.responses if one.topic_id == self.log.uuid]
+        self.fetches += bool(own)
+        self.fetched_bytes += sum(len(part.records or b"") for one in own for part in one.partitions)
 
 
 def make_erasure_world(config=COMPACTED, *more, **spec):

@@ -325,7 +325,8 @@ async def test_erasures_of_one_topic_share_its_settings_and_the_last_one_puts_th
     first = put_erasure(world)
     await run_to_end(world, first, rounds=2)
     second = put_erasure(world, "second", b"bob@example.com")
-    await run_round(world, second, first)
+    await run_to_end(world, second, rounds=2)
+    await run_to_end(world, first)
     assert (read_phase(world, first), read_phase(world, second)) == ("ValuesErased", "Compacting")
     assert read_config(world)[DIRTY_RATIO] != COMPACTED[DIRTY_RATIO]
     await run_to_end(world, second)

@@ -6,6 +6,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.engine.erasure.search_and_tombstones import ErasureReader
+from sluice.engine.erasure.shared_reading import ErasureProgress, OtherErasures
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.doctor.object_advice import diagnose_object
@@ -84,7 +85,9 @@ async def test_aborted_and_open_transactions_and_erasures_tombstones_accuse_nobo
         end(transaction)
     admin = await world.admin()
     described = (await admin.each_topic(["orders"])).found["orders"]
-    await ErasureReader(world.context, admin, {}, 0).write_tombstones(described, range(6), {b"customer-1": None})
+    await ErasureReader(world.context, admin, ErasureProgress(), OtherErasures(), 0).write_tombstones(
+        described, range(6), {b"customer-1": None}
+    )
     write_keys(world, "CRC32", transaction=world.kafka.begin("open"))
     await sample_again(world)
     assert world.condition(KEY, "WritersFit") == world.condition(KEY, "KeysFit") == ("True", "Kept")
