@@ -20,6 +20,7 @@ from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.pace import PACE
 from tests.simulation.subjects.positions import Positions
 from tests.simulation.subjects.production import PRODUCTION
+from tests.simulation.subjects.recoveries import RECOVERIES
 from tests.simulation.subjects.replays.copies import Copies
 from tests.simulation.subjects.replays.pods import WorkerPods
 from tests.simulation.subjects.replays.redrives import Redrives
@@ -68,6 +69,7 @@ THEMES = {
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": ARCHIVING,
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
+    "recoveries": (ExternalCluster, ReplayWorkers, *RECOVERIES),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
     "formats": (ExternalCluster, ReplayWorkers, *FORMATS),
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
@@ -76,6 +78,7 @@ THEMES = {
     "production": PRODUCTION,
 }
 LENGTHS = {
+    "recoveries": 5,
     "starts": 20,
     "copying": 4,
     "letters": 3,

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from pydantic import Field
 
-from sluice.api.base import Model, cel, pattern_message, rules
+from sluice.api.base import Model, Timestamp, cel, pattern_message, rules
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
@@ -88,6 +88,10 @@ class Destination(Model):
     origin_id: str | None = Field(
         default=None,
         description="With `format: ShareGroup`: Kafka's id of the topic in `origin`. Dead letters without key and value point to records of that topic.",
+    )
+    restored_at: Timestamp | None = Field(
+        default=None,
+        description="With `format: ShareGroup`: when the cluster was restored from an archive. Earlier dead letters point to the offsets that `origin` had before, so they count as unresolvable.",
     )
     target: str = Field(description="The topic that the dead letters are sent to.")
     target_id: str = Field(description="Kafka's id of the target topic.")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -20,6 +20,7 @@ from sluice.journal.ledger import Ledger
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.group.snapshot import RewoundOffsets, Snapshot
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.planning.earlier_replays import is_same_run
 from sluice.plan.replay.rewind.new_positions import PositionMove, RewindPlan
 
 _SNAPSHOT: Final = "snapshot"
@@ -40,13 +41,17 @@ class RewindState(StrEnum):
 
 @dataclass(frozen=True)
 class RewindEntry:
-    """One stage of a Rewind in the ledger topic, written by the ReplayJob ``uid``. No ``plan`` if cancelled early."""
+    """One stage of a Rewind in the ledger topic, written by the ReplayJob ``uid``. No ``plan`` if cancelled early.
+
+    ``spec_hash`` is the `hash_rewind` of its spec; None in entries of earlier releases.
+    """
 
     key: str
     state: RewindState
     uid: str
     plan: RewindPlan | None
     at: str
+    spec_hash: str | None = None
 
     @property
     def mark(self) -> str:
@@ -57,7 +62,8 @@ class RewindEntry:
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic."""
         plan = None if self.plan is None else _serialize_plan(self.plan)
-        return compact_json({"state": self.state.value, "uid": self.uid, "rewind": plan, "at": self.at})
+        spec = {"specHash": self.spec_hash} if self.spec_hash else {}
+        return compact_json({"state": self.state.value, "uid": self.uid, "rewind": plan, "at": self.at, **spec})
 
     @classmethod
     def from_json(cls, key: str, text: str) -> RewindEntry:
@@ -65,7 +71,7 @@ class RewindEntry:
         value: dict[str, Any] = json.loads(text)
         try:
             plan = None if value["rewind"] is None else _parse_plan(value["rewind"])
-            return cls(key, RewindState(value["state"]), value["uid"], plan, value["at"])
+            return cls(key, RewindState(value["state"]), value["uid"], plan, value["at"], value.get("specHash"))
         except KeyError as error:
             raise ValueError(f"the ledger's entry {key} lacks {error}") from error
 
@@ -76,6 +82,13 @@ class RewindEntries:
 
     last: RewindEntry | None
     done: RewindEntry | None
+
+    @classmethod
+    def of(cls, entries: Iterable[RewindEntry]) -> RewindEntries:
+        """Choose among all entries of a Rewind. Of several with one state, the last counts."""
+        by_state = {entry.state: entry for entry in entries}
+        last = next((by_state[state] for state in reversed(RewindState) if state in by_state), None)
+        return cls(last, by_state.get(RewindState.COMPLETED))
 
 
 _DONE: Final = {RewindState.PLANNED: RewindState.COMPLETED, RewindState.UNDOING: RewindState.UNDONE}
@@ -95,15 +108,18 @@ class RewindLedger:
             KafkaUnreachableError: the ledger can't be read now.
             ValueError: an entry can't be understood; a person has to intervene.
         """
-        own = {_entry_key(state, key) for state in RewindState}
-        values = await self._ledger.values(lambda of, _: of in own)
-        entries = [
-            RewindEntry.from_json(key, value)
-            for state in reversed(RewindState)
-            if (value := values.get(_entry_key(state, key)))
-        ]
-        done = next((entry for entry in entries if entry.state is RewindState.COMPLETED), None)
-        return RewindEntries(entries[0] if entries else None, done)
+        return RewindEntries.of(entry for entry in await self.read_all_specs(key) if entry.key == key)
+
+    async def read_all_specs(self, key: str) -> list[RewindEntry]:
+        """Read the entries of all Rewinds with the namespace, name and ``runId`` of ``key``. Raises as `read`."""
+        states = {state.value for state in RewindState}
+
+        def wanted(record_key: str, text: str) -> bool:
+            state, _, other = record_key.partition(":")
+            return state in states and (other == key or (is_same_run(key, other) and '"rewind":' in text))
+
+        values = await self._ledger.values(wanted)
+        return [RewindEntry.from_json(record_key.partition(":")[2], text) for record_key, text in values.items()]
 
     async def snapshots(self, namespace: str, names: Collection[str], groups: Collection[str]) -> dict[str, Snapshot]:
         """Read a namespace's offset snapshots that have one of ``names`` or belong to one of ``groups``, by name."""

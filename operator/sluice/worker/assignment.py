@@ -219,7 +219,7 @@ class Assignment:
         if (rules := self.rules.as_json()) is not None:
             value["rules"] = rules
         for way in value["redrive"]["ways"] if self.redrive else ():
-            for optional in ("partitioner", "by_key"):
+            for optional in ("partitioner", "by_key", "restored_ms"):
                 if not way[optional]:
                     del way[optional]
         for optional in _OPTIONAL:

@@ -2039,6 +2039,11 @@ spec:
                           type: string
                           description: 'With `format: ShareGroup`: Kafka''s id of the topic in `origin`. Dead letters without
                             key and value point to records of that topic.'
+                        restoredAt:
+                          format: date-time
+                          type: string
+                          description: 'With `format: ShareGroup`: when the cluster was restored from an archive. Earlier
+                            dead letters point to the offsets that `origin` had before, so they count as unresolvable.'
                         target:
                           description: The topic that the dead letters are sent to.
                           type: string

@@ -85,7 +85,10 @@ async def restore_topic_settings(context: Context, erasure: Erasure, admin: Kafk
     """
     name, plan = erasure.spec.topic, erasure.status.plan
     topic = (await admin.each_topic([name])).all().get(name)
-    if topic is None or plan is None or topic.id != plan.topic_id:
+    if topic is None or plan is None:
+        return
+    restored = await context.restores.read(cluster_key(erasure.spec.cluster_ref, erasure.namespace))
+    if topic.id != restored.current_id(plan.topic_id):  # a restore from an archive keeps the lowered settings
         return
     if (config := (await admin.describe_topic_configs({name: list(LOWERED)})).get(name)) is not None:
         values = settings_to_restore(erasure.status.former_settings, config, **_find_needs(context, erasure))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from typing import Any, Final
 
 from sluice.api.choices import Framing
@@ -38,6 +38,7 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
     """
     await require_support(admin, READING_SETTINGS)
     name, kafka = erasure.spec.topic, await kafka_id(cluster, admin)
+    restored = await context.restores.read(cluster.key)
     topic = (await admin.each_topic([name])).all().get(name)
     config = (await admin.describe_topic_configs({name: _KEYS})).get(name) if topic else None
     if topic is None or config is None:
@@ -55,24 +56,25 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
     clusters = [cluster, *others]
     holds = all_held_topics(context.index)
     lowered = lowered_topics(context.index.list(erasure.key.kind)).get(topic.id)
-    retained = inherited_floors(
-        DeletionWindows(context.index.list("DeletedTopic")).of(cluster.key, name, topic.id), topic.id
-    )
+    having = DeletionWindows(context.index.list("DeletedTopic")).with_floors(name)
+    retained = inherited_floors(having, topic.id, restored)
+    ids = {topic.id, *restored.former_ids(topic.id)}
     now = context.clock()
     return ErasureTarget(
         cluster,
         topic,
         config,
         former=lowered.former if lowered else {},
-        owner=_owner(context, cluster, name, topic.id),
+        owner=_owner(context, cluster, name, ids),
         hold=next((held.by for via in clusters if (held := holds.find(via.key, name, topic.id))), None),
         floors=[
             *(floor for via in clusters for floor in _floors(context, via, name)),
             *(floor for floor in retained if floor_end(floor, now) > now),
         ],
-        window=next(_windows(context, topic.id), None),
+        window=next(_windows(context, cluster, topic.id, ids), None),
         coming_window=((_topic(context, cluster, name) or {}).get("status") or {}).get("deletionWindow"),
         kafka=kafka,
+        former_ids=restored.former_ids(topic.id),
         trimmed=any(_is_trimmed(_topic(context, via, name) or {}) for via in clusters),
         framed_keys=any(_has_framed_keys(_topic(context, via, name) or {}) for via in clusters),
     )
@@ -91,11 +93,11 @@ def _topic(context: Context, cluster: Cluster, name: str) -> Mapping[str, Any] |
     return None if key is None else context.index.get(key)
 
 
-def _owner(context: Context, cluster: Cluster, name: str, topic_id: str | None) -> Key | None:
-    """The Topic object that manages the topic with this id. Claiming the topic's name isn't enough."""
+def _owner(context: Context, cluster: Cluster, name: str, ids: Container[str] | None) -> Key | None:
+    """The Topic object that manages the topic with one of these ids. Claiming the topic's name isn't enough."""
     body = _topic(context, cluster, name)
     applied = ((body or {}).get("status") or {}).get("topicId")
-    return key_of(body) if body is not None and applied and topic_id in (None, applied) else None
+    return key_of(body) if body is not None and applied and (ids is None or applied in ids) else None
 
 
 def _floors(context: Context, cluster: Cluster, name: str) -> list[Floor]:
@@ -110,11 +112,14 @@ def _floors(context: Context, cluster: Cluster, name: str) -> list[Floor]:
     return floors_of(topic, cluster.spec, topic.status.floors, context.clock())
 
 
-def _windows(context: Context, topic_id: str) -> Iterator[Key]:
+def _windows(context: Context, cluster: Cluster, topic_id: str, ids: Container[str]) -> Iterator[Key]:
     """DeletedTopics whose deletion window for this topic is open, without their copies in other namespaces."""
     for body in context.index.list("DeletedTopic"):
         key, restored = key_of(body), (body.get("status") or {}).get("restored") or {}
         is_original = cluster_key_of(body).namespace == key.namespace
         is_open = "window" in body["spec"] and not restored.get("complete")
-        if body["spec"].get("topicId") == topic_id and is_original and is_open:
+        # Only a DeletedTopic of this cluster goes on after a restore.
+        its_id = body["spec"].get("topicId")
+        is_same = its_id == topic_id or (its_id in ids and cluster_key_of(body) == cluster.key)
+        if is_same and is_original and is_open:
             yield key

@@ -11,7 +11,6 @@ from typing import Final
 
 from sluice.api.objects import Cluster, Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestorePhase
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.engine.hold.audit import audit_hold_end, audit_hold_start, read_holds_in_force
 from sluice.engine.hold.deletion_guard import DeletionPolicyGuard
@@ -26,7 +25,6 @@ from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.holds import hold_acls_in
 from sluice.engine.runtime.index import Body, IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
-from sluice.journal.restore_record import RestoreRecords
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.capabilities import explain_ignored_acls
@@ -203,19 +201,19 @@ class HoldSync:
 
     async def _follow_restore(self) -> bool:
         """Give holds from before a restore the ids of the restored topics. Returns whether a status has changed."""
-        found, restore = self.observed.facts.topics, self.cluster.status.restore
-        former = {t.topic_id for h in self.holds for t in h.status.topics if t.name in found} - {
-            t.id for t in found.values()
-        }
-        if not former or restore is None or restore.phase is not RestorePhase.COMPLETED:
+        found = self.observed.facts.topics
+        remembered = {topic.topic_id for hold in self.holds for topic in hold.status.topics if topic.name in found}
+        if remembered <= {topic.id for topic in found.values()}:
             return False
-        record = await RestoreRecords(self.admin, self.context.fence).read()
-        ids: dict[str | None, str] = (
-            {id_: record.topic_ids[t.name] for t in record.plan.topics for id_ in t.former_ids} if record else {}
-        )
-        moved = [hold for hold in self.holds if any(topic.topic_id in ids for topic in hold.status.topics)]
+        restored = await self.context.restores.read(self.cluster.key)
+        if not restored.is_complete:  # held records may be missing, and the hold's status has to say so
+            return False
+        moved = [hold for hold in self.holds if any(restored.is_former(t.topic_id or "") for t in hold.status.topics)]
         for hold in moved:
-            topics = [{**t.manifest(), "topicId": ids.get(t.topic_id, t.topic_id)} for t in hold.status.topics]
+            topics = [
+                {**topic.manifest(), "topicId": topic.topic_id and restored.current_id(topic.topic_id)}
+                for topic in hold.status.topics
+            ]
             await write_fields(self.context, hold, {"topics": topics, "firstOffsets": None})
         return bool(moved)
 

@@ -138,6 +138,7 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
             to.origin_id,
             declared.get(to.target),
             bool(to.by_key),
+            milliseconds_or_none(to.restored_at),
         )
         for to in plan.destinations or ()
     )

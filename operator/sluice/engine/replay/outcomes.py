@@ -9,10 +9,9 @@ import logging
 from dataclasses import replace
 from typing import Final
 
-from sluice.api.objects import ReplayJob
+from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
-from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.control import fence_workers
 from sluice.engine.replay.identity import objects_of, positions_of
 from sluice.engine.replay.planning.changed_spec import describe_uncopied
@@ -154,12 +153,12 @@ async def show_completion(job: ReplayJob, current: ReplayPass) -> ReplayReport:
         whole = {p.place: CommittedPosition(p.end) for p in entry.plan.partitions}
         measured, _ = measure_progress(entry.plan, whole, None, current.context.clock())
         return reports.report_completed(job, entry.plan, entry.apply_counts(measured))
-    if (why := await _explain_recreated_topics(current.kafkas, job, entry) or entry.refusal) is not None:
+    if (why := await _explain_recreated_topics(current, job, entry) or entry.refusal) is not None:
         return reports.report_refused(why)
     return reports.report_completed_before(entry.plan, entry.at, entry.counts.records)
 
 
-async def _explain_recreated_topics(kafkas: ReplayClusters, job: ReplayJob, entry: LedgerEntry) -> str | None:
+async def _explain_recreated_topics(current: ReplayPass, job: ReplayJob, entry: LedgerEntry) -> str | None:
     """The reason that a completed replay doesn't cover the current topics, with the remedy; None if it covers them.
 
     A source that is deleted or unreachable changes nothing: users remove a source once all of it is copied.
@@ -167,6 +166,7 @@ async def _explain_recreated_topics(kafkas: ReplayClusters, job: ReplayJob, entr
     Raises:
         WaitingError: a target doesn't exist (yet).
     """
+    context, kafkas = current.context, current.kafkas
     targets = written_topic_ids(job.spec, entry.plan)
     descriptions = await kafkas.target.describe_topics(sorted(targets))
     if missing := sorted(set(targets) - set(descriptions)):
@@ -180,7 +180,8 @@ async def _explain_recreated_topics(kafkas: ReplayClusters, job: ReplayJob, entr
         return why
     try:
         sources = await (await kafkas.source()).describe_topics(sorted(job.spec.sources))
+        restored = await context.restores.read(cluster_key(job.spec.cluster_ref, job.namespace))
     except (KafkaError, WaitingError) as error:
         logger.info("%s was completed, but Sluice can't tell whether its source is still the same: %s", job.key, error)
         return None
-    return explain_recreated_source(job.spec, entry.plan, sources, entry.at)
+    return explain_recreated_source(job.spec, entry.plan, sources, entry.at, restored)

@@ -26,8 +26,15 @@ from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restore import marker_acls
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.restore.progress import Positions, has_other_producer, move_replay_plan, translate_groups
+from sluice.plan.restore.progress import (
+    Positions,
+    has_other_producer,
+    list_restored_topics,
+    move_replay_plan,
+    translate_groups,
+)
 from sluice.plan.restore.targets import warn_of_further_gaps
+from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import format_ms
 from sluice.plan.user.changes import ObservedUser
@@ -84,9 +91,9 @@ async def finish_restore(
             warnings.append(f"Sluice couldn't {what}: {error.message}")
 
     topics = [topic for topic in plan.topics if topic.name in existing]
-    new_ids = {id_: existing[topic.name].id for topic in topics for id_ in topic.former_ids}
+    restored = list_restored_topics(plan, {name: topic.id for name, topic in existing.items()}, record.status)
     await run("restore revocations and holds", _restore_markers(current, plan))
-    await run("update the ledger", _update_ledger(current, plan, new_ids, positions))
+    await run("update the ledger", _update_ledger(current, plan, restored, positions))
     await run("look for deletion windows", _warn_of_windows(current, topics))
     await run("set the groups' offsets", _commit_groups(current, translate_groups(plan, positions, existing)))
     await run("give the topics their settings", apply_final_settings(current, topics, existing))
@@ -104,11 +111,11 @@ async def _commit_groups(current: RestorePass, groups: Mapping[str, Mapping[Topi
 
 
 async def _update_ledger(
-    current: RestorePass, plan: RestorePlan, new_ids: Mapping[str, str], positions: Positions
+    current: RestorePass, plan: RestorePlan, restored: RestoredTopics, positions: Positions
 ) -> None:
     """Let the replays that had begun count for the restored topics, and end those that were under way."""
     replays, point = Ledger(current.admin, current.context.fence), format_ms(plan.point_ms)
-    former = {topic.name: topic.former_ids for topic in plan.topics}
+    former, new_ids = {topic.name: topic.former_ids for topic in plan.topics}, restored.new_ids
     ends = {
         PartitionId(id_, at.partition): position.bookmarks[-1]
         for at, position in positions.items()
@@ -120,13 +127,10 @@ async def _update_ledger(
         if (moved := move_replay_plan(entry.plan, new_ids, ends)) == entry.plan:
             continue
         state, why = entry.state, entry.refusal
-        is_later = plan.commit != plan.newest_commit and datetime.fromisoformat(entry.at) >= datetime.fromisoformat(
-            point
-        )
         if state is LedgerState.STARTED:
             state = LedgerState.LOST
             why = f"this replay was under way when its cluster was lost, and restored as of {point} with other offsets"
-        elif state is LedgerState.COMPLETED and is_later:
+        elif state is LedgerState.COMPLETED and restored.has_lost(datetime.fromisoformat(entry.at)):
             why = (
                 f"this replay was completed at {entry.at}, after the restore point of {point}, so its records may be"
                 " missing. To copy them again, delete this ReplayJob and apply it with another spec.runId"
@@ -141,7 +145,10 @@ def _has_copied(known: KnownReplay) -> bool:
 async def _warn_of_windows(current: RestorePass, topics: Sequence[RestoredTopic]) -> list[str]:
     kinds = (AuditFact.WINDOW_OPENED, AuditFact.WINDOW_CANCELLED, AuditFact.TOPIC_RESTORED)
     last = {fact.get("topicId"): fact["fact"] for fact in await current.context.audit.read(current.admin, kinds)}
-    if not (names := [topic.name for topic in topics if last.get(topic.source_id) == AuditFact.WINDOW_OPENED]):
+    # A DeletedTopic that has survived goes on with the restored topic.
+    known = {body["spec"]["topicId"] for body in current.context.index.of_cluster(current.cluster.key, "DeletedTopic")}
+    forgotten = [topic for topic in topics if known.isdisjoint(topic.former_ids)]
+    if not (names := [topic.name for topic in forgotten if last.get(topic.source_id) == AuditFact.WINDOW_OPENED]):
         return []
     return [
         (

@@ -26,7 +26,7 @@ from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
-from sluice.plan.restore.later_ids import TopicLifetime, find_later_ids
+from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
 from sluice.plan.restore.targets import warn_of_expiry
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms, format_time, to_utc
@@ -92,9 +92,9 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     lifetimes = [
         TopicLifetime(t.first_commit, t.last_commit, t.timeline, t.name, t.topic_id) for t in await catalog.topics()
     ]
-    later_ids = find_later_ids(lifetimes, catalog.amendments.timelines, chosen.commit)
+    other_ids = find_other_ids(lifetimes, catalog.amendments.timelines)
     plan = frozen_plan.make_restore_plan(
-        archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, later_ids
+        archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, other_ids
     )
     plan = replace(plan, warnings=[*plan.warnings, *_warn_of_archive(current, archive, catalog.head, coverage)])
     names = [topic.name for topic in plan.topics]

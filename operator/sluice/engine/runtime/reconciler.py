@@ -13,6 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
 from sluice.engine.runtime.machines import MachineCache
+from sluice.engine.runtime.restores import RestoreLookup
 from sluice.engine.runtime.schemas import TopicSchemas
 from sluice.engine.runtime.traces import OperatorTraces
 
@@ -105,6 +106,7 @@ class Context:
     audit: AuditService = field(init=False)
     archives: OpenArchives = field(init=False)
     machines: MachineCache = field(init=False)
+    restores: RestoreLookup = field(init=False)
     schemas: TopicSchemas = field(init=False)
     traces: OperatorTraces = field(init=False)
 
@@ -112,5 +114,6 @@ class Context:
         self.audit = AuditService(self)
         self.archives = OpenArchives(self)
         self.machines = MachineCache(self.kube)
+        self.restores = RestoreLookup(self)
         self.schemas = TopicSchemas(self)
         self.traces = OperatorTraces(self)

@@ -23,7 +23,7 @@ from sluice.engine.runtime.finalizers import finalizer_of, namespace_stays
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.audit import deletion_entry
-from sluice.engine.topic.windows_and_floors import find_claiming_topics, with_restored_status
+from sluice.engine.topic.windows_and_floors import find_claiming_topics, find_inherited_floors, with_restored_status
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.hold.held_topics import TopicHold, describe_held_topic
@@ -36,7 +36,7 @@ from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, exp
 from sluice.plan.topic.requesters import deleter_of
 from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, window_of
 from sluice.plan.window.floors import floors_of
-from sluice.plan.window.lookup import DeletionWindows, find_open_window, inherited_floors
+from sluice.plan.window.lookup import DeletionWindows, find_open_window
 
 logger = logging.getLogger(__name__)
 
@@ -180,6 +180,7 @@ async def _open_windows(context: Context, cluster: Cluster, topics: Sequence[Top
         if topic.status.topic_name is None and _has_other_owner(context, cluster, topic):
             continue
         floors = floors_of(topic, cluster.spec, topic.status.floors, context.clock())
+        known += windows.with_floors(kafka_name(topic))  # its cluster may have had another name
         (concerned if known or floors or window_of(topic, cluster.spec) else rest).append(topic)
     if not concerned:
         return rest, {}
@@ -191,7 +192,7 @@ async def _open_windows(context: Context, cluster: Cluster, topics: Sequence[Top
         description = await _topic_of(context, cluster, topic)
         if description is None or description.internal or is_reserved(description.name):
             return
-        floors = _collect_floors(context, cluster, topic, description, windows)
+        floors = await _collect_floors(context, cluster, topic, description, windows)
         if not floors and window_of(topic, cluster.spec) is None:
             rest.append(topic)
             return
@@ -250,11 +251,11 @@ async def _topic_of(context: Context, cluster: Cluster, topic: Topic) -> TopicDe
     return (await admin.each_topic([name])).all().get(name)
 
 
-def _collect_floors(
+async def _collect_floors(
     context: Context, cluster: Cluster, topic: Topic, described: TopicDescription, windows: DeletionWindows
 ) -> list[Floor]:
     """Floors of the object's topic. An object that has never had the topic has promised nothing by its class."""
-    inherited = inherited_floors(windows.of(cluster.key, described.name, described.id), described.id)
+    inherited = await find_inherited_floors(context, cluster.key, described, windows)
     known = [*topic.status.floors, *inherited]
     if topic.status.topic_name is None and not has_open_creation(topic):
         topic = dataclasses.replace(topic, spec=topic.spec.model_copy(update={"retention": None}))

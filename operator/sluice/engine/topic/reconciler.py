@@ -31,7 +31,7 @@ from sluice.engine.topic.scan import TopicScan
 from sluice.engine.topic.schemas import SchemaCheck
 from sluice.engine.topic.status import refuse_invalid_specs, write_topic_status
 from sluice.engine.topic.verification import TopicVerifier
-from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status
+from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status, find_restored_topics
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.topic.changes import kafka_name
 
@@ -48,6 +48,7 @@ def topic_steps(context: Context, watcher: RetentionWatcher) -> list[AnyStep[Top
         add_restored_status,  # a restored topic's former status tells later steps which keys and floors it has
         TopicClasses(context).add_settings,  # before the observation, which reads the keys that a class sets
         observe_topics,
+        find_restored_topics,
         add_floors_and_windows,  # after the observation: they go by the topic's id
         plan_topics,
         count_shortenings,  # before the changes, while the records are still there

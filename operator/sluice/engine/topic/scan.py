@@ -26,6 +26,7 @@ class TopicScan(ClusterScan[Topic]):
         brokers: the cluster as Kafka describes it.
         moving: reassignments in the whole cluster, if any topic here may need one.
         observed: the topics before any change. Their settings are Kafka's, with the ``overrides`` that they have.
+        restored: the Topics whose statuses are from before their topics were restored from an archive.
         plans: the changes that the topics need.
         failures: why plans weren't applied in full. Such a topic stays in the pass: its records are still checked.
         applied: the plans as far as Kafka has taken them.
@@ -40,6 +41,7 @@ class TopicScan(ClusterScan[Topic]):
     moving: Sequence[Reassignment] = field(init=False)
     observed: dict[Key, ObservedTopic] = field(default_factory=dict, init=False)
     overrides: dict[Key, list[Override]] = field(default_factory=dict, init=False)
+    restored: set[Key] = field(default_factory=set, init=False)
     plans: dict[Key, TopicChanges] = field(default_factory=dict, init=False)
     failures: dict[Key, Exception] = field(init=False)
     applied: dict[Key, TopicChanges] = field(init=False)

@@ -107,7 +107,8 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     fields["deletion"] = deletion and read_what_is_known(DeletionRequest, deletion)
     written = written.model_copy(update=fields)
     await conditions.write_status(context, topic, written)
-    _publish_changes(context, topic, plan, problem, written)
+    _publish_changes(context, topic, plan, problem)
+    _publish_new_id(scan, topic, written)
     _publish_verdicts(context, topic, scan.verdicts.get(topic.key, ()), written)
     if error is not None:
         raise error
@@ -155,9 +156,7 @@ def _publish_verdicts(
         context.events.publish(topic, "Warning", "CeilingRaised", raised)
 
 
-def _publish_changes(
-    context: Context, topic: Topic, plan: TopicChanges, problem: Problem | None, written: TopicStatus
-) -> None:
+def _publish_changes(context: Context, topic: Topic, plan: TopicChanges, problem: Problem | None) -> None:
     before = topic.status
     if plan.cuts:
         message = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(plan.cuts)}"
@@ -165,7 +164,17 @@ def _publish_changes(
     reported = {condition.reason for condition in before.conditions}
     if problem is not None and not problem.waiting and problem.reason.value not in reported:
         context.events.publish(topic, "Warning", problem.reason, problem.message)
-    if before.topic_id and written.topic_id and before.topic_id != written.topic_id:
+
+
+def _publish_new_id(scan: TopicScan, topic: Topic, written: TopicStatus) -> None:
+    context, before = scan.context, topic.status
+    if topic.key in scan.restored:
+        message = (
+            f"topic {written.topic_name} was restored from an archive (its id was {before.topic_id} and is"
+            f" {written.topic_id}). The MessagingCluster's status.restore has the result"
+        )
+        context.events.publish(topic, "Normal", Reason.RESTORED, message)
+    elif before.topic_id and written.topic_id and before.topic_id != written.topic_id:
         context.events.publish(
             topic,
             "Warning",

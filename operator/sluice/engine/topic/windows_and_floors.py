@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
+from sluice.api.floor import Floor
 from sluice.api.objects import DeletedTopic, Key, Topic
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import get_readable
@@ -17,6 +18,7 @@ from sluice.engine.topic.observation import find_ever_written
 from sluice.engine.topic.scan import TopicScan
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import name_in_kafka
+from sluice.plan.restored_topics import NOT_RESTORED
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import explain_remote_deletion
 from sluice.plan.window.deleted_topic import KIND, window_of
@@ -52,6 +54,26 @@ async def add_restored_status(scan: TopicScan) -> None:
     scan.resources = with_restored_status(scan.context, scan.cluster.key, scan.resources)
 
 
+async def find_inherited_floors(
+    context: Context, cluster: Key, topic: TopicDescription, windows: DeletionWindows
+) -> list[Floor]:
+    """The minimum retentions that DeletedTopics remember for a topic, also from before a restore of its cluster."""
+    having = windows.with_floors(topic.name)
+    has_other_id = any(window.spec.topic_id != topic.id for window in having)
+    return inherited_floors(having, topic.id, await context.restores.read(cluster) if has_other_id else NOT_RESTORED)
+
+
+async def find_restored_topics(scan: TopicScan) -> None:
+    """Step: find the Topics whose statuses have the ids that their topics had before a restore from an archive."""
+    changed = {
+        topic.key: (topic.status.topic_id, found.id)
+        for topic in scan.resources
+        if (found := scan.observed[topic.key].topic) and topic.status.topic_id and topic.status.topic_id != found.id
+    }
+    restored = await scan.context.restores.read(scan.cluster.key) if changed else NOT_RESTORED
+    scan.restored = {key for key, (before, now) in changed.items() if restored.current_id(before) == now}
+
+
 async def add_floors_and_windows(scan: TopicScan) -> Reports:
     """Step: record minimum retentions and deletion windows in the statuses; refuse topics that await deletion."""
     context, cluster, topics = scan.context, scan.cluster, scan.resources
@@ -70,8 +92,9 @@ async def add_floors_and_windows(scan: TopicScan) -> Reports:
             continue
         former = []
         if description is not None and written.get(description.name) is not False:
-            own = topic.status.floors if description.id == (topic.status.topic_id or "") else []
-            former = [*own, *inherited_floors(known, description.id)]
+            is_same = description.id == (topic.status.topic_id or "") or topic.key in scan.restored
+            inherited = await find_inherited_floors(context, cluster.key, description, windows)
+            former = [*(topic.status.floors if is_same else ()), *inherited]
         floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
         refusals = (explain_remote_deletion(topic.spec, floor.class_, floor.at_least) for floor in floors)
         if why := next(filter(None, refusals), None):

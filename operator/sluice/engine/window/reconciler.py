@@ -17,6 +17,7 @@ from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.window.journal import WindowJournal
 from sluice.engine.window.namespace_copies import copy_key, ensure_copy, mirror_original
 from sluice.engine.window.observation import observe_window_topics
+from sluice.engine.window.restored_clusters import replace_after_restore
 from sluice.engine.window.steps import (
     CHECK_SECONDS,
     WindowScan,
@@ -53,11 +54,12 @@ class DeletedTopicReconciler:
         originals = [window for window in due if is_original(window)]
         staying = [window for window in originals if not window.deleting]
         going = [window for window in originals if window.deleting and finalizer_of(KIND) in window.finalizers]
-        results: Results = {}
+        results = await self._finalize(going) if going else {}
+        results |= await replace_after_restore(self._context, staying) if staying else {}
+        current = [window for window in staying if window.key not in results]
         for step, objects in (
-            (self._finalize, going),
-            (self._advance_windows, [window for window in staying if window.spec.window is not None]),
-            (self._keep_floors, [window for window in staying if window.spec.window is None]),
+            (self._advance_windows, [window for window in current if window.spec.window is not None]),
+            (self._keep_floors, [window for window in current if window.spec.window is None]),
             (self._ensure_copies, staying),  # after errors, too, which the copies show
             (self._mirror_originals, [window for window in due if not is_original(window)]),
         ):

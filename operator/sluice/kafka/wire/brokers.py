@@ -84,9 +84,9 @@ class BrokerConnections:
             raise_session_error(topic.error_code, what)
             if ids[topic.name] and format_kafka_id(topic.topic_id) != ids[topic.name]:
                 raise DeniedError(
-                    f"{what} was deleted and created again since the plan was made: its id was {ids[topic.name]} and "
-                    f"is {format_kafka_id(topic.topic_id)}. To copy the whole range, delete this ReplayJob and apply "
-                    "it with another spec.runId"
+                    f"{what} was deleted and created again since the plan was made, or restored from an archive: its "
+                    f"id was {ids[topic.name]} and is {format_kafka_id(topic.topic_id)}. To copy the whole range, "
+                    "delete this ReplayJob and apply it with another spec.runId"
                 )
             self.ids[topic.name] = format_kafka_id(topic.topic_id)
             self.sizes[topic.name] = len(topic.partitions)

@@ -35,6 +35,7 @@ class ErasureTarget:
         window: the DeletedTopic that keeps the topic, if its Topic was deleted.
         coming_window: the deletion window that the topic gets when its Topic is deleted.
         kafka: id of the Kafka cluster that was asked.
+        former_ids: the ids that the topic had before it was restored from an archive.
         trimmed: whether Sluice deletes its consumed records, which leaves them in their segments.
         has_archives: whether an Archive may have the topic, although Kafka hasn't.
         framed_keys: whether its Topic says that keys have a schema id.
@@ -50,6 +51,7 @@ class ErasureTarget:
     window: Key | None = None
     coming_window: str | None = None
     kafka: str | None = None
+    former_ids: frozenset[str] = frozenset()
     trimmed: bool = False
     has_archives: bool = False
     framed_keys: bool = False
@@ -149,6 +151,11 @@ def _explain_changed(erasure: Erasure, target: ErasureTarget) -> str | None:
     name, plan = erasure.spec.topic, erasure.status.plan
     if plan is None:
         return None if target.topic or target.has_archives else describe_missing_topic(erasure, target)
+    if plan.topic_id in target.former_ids:
+        return (
+            f"topic {name} was restored from an archive after the search, so it has other offsets, and may have the"
+            " key. Create another Erasure"
+        )
     if (other := target.explain_other_kafka(plan)) is not None:
         lowered = ", ".join(setting.name for setting in erasure.status.former_settings)
         return f"{other}, where Sluice can't put back {lowered} of topic {name}" if lowered else other

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from sluice.api.base import Model
 from sluice.api.replay import REPLAY_JOB, Mode, ReplayJobSpec
+from sluice.api.replay_rewind import Rewind
 from sluice.manifests.names import content_hash
 from sluice.plan.replay.planning import range, redrive, selection
 from sluice.plan.replay.rewind import new_positions
@@ -36,6 +37,11 @@ def _identity(namespace: str, spec: ReplayJobSpec) -> str:
     topics = [{"source": _source(part), **redrive.routing_identity(part, namespace)} for part in spec.parts]
     moved = topics[0] if len(topics) == 1 else {"topics": topics}
     return content_hash({"cluster": cluster, **moved, **record_settings(spec)})
+
+
+def hash_rewind(rewind: Rewind) -> str:
+    """A hash of what a Rewind does, without its cluster's name. It tells the same Rewind under another ledger key."""
+    return content_hash(new_positions.rewind_identity(rewind))
 
 
 def record_settings(spec: ReplayJobSpec) -> dict[str, Any]:

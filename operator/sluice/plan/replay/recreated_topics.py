@@ -14,9 +14,10 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_selection import SkipPresentBy
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.ledger_key import ledger_key
-from sluice.plan.replay.planning.earlier_replays import NO_ID, ReplayHashes, list_ranges
+from sluice.plan.replay.planning.earlier_replays import NO_ID, ReplayHashes, index_ranges, list_ranges, pair_ranges
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.target import origin_prefix
+from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import format_count
 
 _HOW: Final = "delete this ReplayJob and apply it with another spec.runId"
@@ -42,12 +43,13 @@ def explain_recreated_target(
 
 
 def explain_recreated_source(
-    spec: ReplayJobSpec, plan: ReplayPlan, found: Mapping[str, TopicDescription], at: str
+    spec: ReplayJobSpec, plan: ReplayPlan, found: Mapping[str, TopicDescription], at: str, restored: RestoredTopics
 ) -> str | None:
     """The reason that a replay completed ``at`` isn't done, if a source was deleted and created again since."""
     if spec.archive is not None and spec.archive.topic_id is not None:
         return None
-    if (name := _find_recreated({topic.source: topic.source_id for topic in topic_plans(spec, plan)}, found)) is None:
+    sources = {topic.source: restored.current_id(topic.source_id) for topic in topic_plans(spec, plan)}
+    if (name := _find_recreated(sources, found)) is None:
         return None
     without = " and without spec.skipPresent" if skips_by_provenance(spec) else ""
     return (
@@ -103,6 +105,21 @@ def explain_stale_marks(
                 f"topic {name} was {what} since a replay copied it to this target, so"
                 " spec.skipPresent.by: Provenance would take new records for the former ones at their offsets. Create a"
                 " ReplayJob without spec.skipPresent, or with by: Header or Field"
+            )
+    return None
+
+
+def explain_renamed_marks(
+    plan: ReplayPlan, names: Sequence[str], other: ReplayPlan, other_names: Sequence[str]
+) -> str | None:
+    """The reason to refuse a plan whose offsets ``other`` has copied while the source's cluster had another name."""
+    own_name, other_name = _name_by_topic(plan, names), _name_by_topic(other, other_names)
+    for span, former in pair_ranges(index_ranges(list_ranges(plan)), list_ranges(other)):
+        name, marked = own_name[span.place[0]], other_name.get(former.place[0])
+        if marked not in (None, name) and span.overlaps(former):
+            return (
+                f"a replay copied {name} to this target as {marked}, so spec.skipPresent.by: Provenance wouldn't find"
+                " those records. Create a ReplayJob with a later range, or with spec.skipPresent.by: Header or Field"
             )
     return None
 

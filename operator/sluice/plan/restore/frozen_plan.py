@@ -52,7 +52,7 @@ class TopicCoverage:
 class RestoredTopic:
     """A topic to restore: its id in the archive, the settings that it gets in the end, and ranges by partition.
 
-    ``later_ids`` are those that other restores gave it after the point.
+    ``later_ids`` are its ids before and after other restores. Records of restores store the field by this name.
     """
 
     name: str
@@ -162,7 +162,7 @@ def make_restore_plan(
     newest: NumberedPoint,
     journal: Collection[str],
     coverage: Mapping[str, TopicCoverage],
-    later_ids: Mapping[str, tuple[str, ...]],
+    other_ids: Mapping[str, tuple[str, ...]],
 ) -> RestorePlan:
     """Plan the restore of the ``chosen`` point. ``coverage`` is by topic id, for the topics of `choose_topics`."""
     latest = {topic.name: topic for topic in newest.point.topics}
@@ -176,7 +176,7 @@ def make_restore_plan(
             topic.ends,
             coverage[topic.topic_id].oldest_ms,
             topic.name in journal,
-            later_ids.get(topic.topic_id, ()),
+            other_ids.get(topic.topic_id, ()),
         )
         for topic in choose_topics(chosen.point, newest.point, journal)
     ]

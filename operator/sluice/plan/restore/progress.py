@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from datetime import datetime
 from typing import Final
 
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import ProducerState, TopicPartition
 from sluice.plan.replay.position.bookmarks import choose_bookmarks, translate_bookmark
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.restore.frozen_plan import RestorePlan
+from sluice.plan.restored_topics import RestoredTopics
 
 Positions = Mapping[TopicPartition, CommittedPosition]
 _TOPIC_IDS: Final = ("sourceTopicId", "sourceId", "originId", "targetTopicId", "targetId", "deadLetterTopicId")
@@ -68,6 +71,18 @@ def translate_groups(
         for group, by_topic in plan.groups.items()
     }
     return {group: offsets for group, offsets in groups.items() if offsets}
+
+
+def list_restored_topics(plan: RestorePlan, topic_ids: Mapping[str, str], status: RestoreStatus) -> RestoredTopics:
+    """The topics of a restore's plan that have got the ``topic_ids``, which are by name."""
+    restored = [topic for topic in plan.topics if topic.name in topic_ids]
+    point = status.point_time if plan.commit != plan.newest_commit else None
+    return RestoredTopics(
+        {former: topic_ids[topic.name] for topic in restored for former in topic.former_ids},
+        datetime.fromisoformat(status.completion_time) if status.completion_time else None,
+        datetime.fromisoformat(point) if point else None,
+        status.phase is RestorePhase.COMPLETED,
+    )
 
 
 def has_other_producer(producers: Iterable[ProducerState], others: Collection[int]) -> bool:

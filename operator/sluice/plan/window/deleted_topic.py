@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from sluice.api.base import API_VERSION, GROUP, ClusterReference
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.deleted_topic import RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
+from sluice.api.deleted_topic import BEFORE_WINDOW, RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
 from sluice.api.objects import DeletedTopic, Key, Topic
@@ -17,6 +17,7 @@ from sluice.api.topic import DeletionPolicy
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import class_of
 from sluice.plan.window.floors import mark_floors_left
+from sluice.plan.window.status_recovery import backup_annotation
 
 KIND: Final = "DeletedTopic"
 _NAME_LENGTH: Final = 200
@@ -81,6 +82,22 @@ def deleted_topic(
     )
     metadata = {"name": deleted_topic_name(topic), "namespace": cluster.namespace}
     return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": new_spec.manifest()}
+
+
+def successor_of(window: DeletedTopic, topic_id: str) -> dict[str, Any]:
+    """Build the manifest of the DeletedTopic that replaces one whose topic was restored from an archive with this id.
+
+    Like a DeletedTopic from a backup, it learns the topic's former settings from an annotation, and its window begins
+    again. The restored Kafka doesn't have the window's ACL.
+    """
+    suffix = hashlib.sha256(f"{window.name} {topic_id}".encode()).hexdigest()[:8]
+    name = f"{window.spec.former.name[:_NAME_LENGTH].rstrip('.-')}-{suffix}"
+    annotations = dict(window.annotations)
+    if window.status.settings or window.status.restored is not None:
+        annotations[BEFORE_WINDOW] = backup_annotation(window.status.model_copy(update={"denies_writes": False}))
+    metadata = {"name": name, "namespace": window.namespace, "labels": dict(window.labels), "annotations": annotations}
+    spec = window.spec.model_copy(update={"topic_id": topic_id})
+    return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": spec.manifest()}
 
 
 def restoring_topic(window: DeletedTopic) -> dict[str, Any]:

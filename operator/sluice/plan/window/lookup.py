@@ -14,6 +14,7 @@ from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Cluster, DeletedTopic, InvalidSpecError, Key, Topic, cluster_key, clusters_of, parse
 from sluice.api.topic import RETENTION_MS
 from sluice.plan.kafka_types import ConfigValue
+from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.times import format_time
 from sluice.plan.topic.retention_change import with_spent_consent
 from sluice.plan.window.floors import mark_floors_left
@@ -46,8 +47,10 @@ class DeletionWindows:
 
     def __init__(self, bodies: Iterable[Body]) -> None:
         self._bodies: dict[tuple[Key, str] | str, list[Body]] = {}
+        self._by_name: dict[str, list[Body]] = {}
         for body in bodies:
             spec = body.get("spec") or {}
+            self._by_name.setdefault(spec.get("topicName", ""), []).append(body)
             for mark in (*((cluster, spec.get("topicName", "")) for cluster in clusters_of(body)), spec.get("topicId")):
                 if mark:
                     self._bodies.setdefault(mark, []).append(body)
@@ -57,6 +60,11 @@ class DeletionWindows:
         bodies = [*self._bodies.get((cluster, name), ()), *self._bodies.get(topic_id or "", ())]
         once = {body["metadata"]["uid"]: body for body in bodies}
         return [window for window in parse_windows(once.values()) if is_original(window)]
+
+    def with_floors(self, name: str) -> list[DeletedTopic]:
+        """The original DeletedTopics of all clusters that have floors for a topic of this name."""
+        bodies = (body for body in self._by_name.get(name, ()) if body["spec"].get("floors"))
+        return [window for window in parse_windows(bodies) if is_original(window)]
 
 
 def find_open_window(windows: Iterable[DeletedTopic]) -> DeletedTopic | None:
@@ -69,10 +77,18 @@ def is_catching_up(window: DeletedTopic) -> bool:
     return window.status.restored is not None and window.status.restored.retention_ms is not None
 
 
-def inherited_floors(windows: Iterable[DeletedTopic], topic_id: str) -> list[Floor]:
-    """The minimum retentions that a retained topic passes on to the next Topic that manages it."""
-    retained = (window for window in windows if window.spec.window is None and window.spec.topic_id == topic_id)
-    return [floor for window in retained for floor in window.spec.floors]
+def inherited_floors(windows: Iterable[DeletedTopic], topic_id: str, restored: RestoredTopics) -> list[Floor]:
+    """The minimum retentions that a retained topic passes on to the next Topic that manages it.
+
+    A topic that was restored from an archive also has those of its deletion window, which another cluster may have had.
+    """
+    return [
+        floor
+        for window in windows
+        if restored.current_id(window.spec.topic_id) == topic_id
+        if window.spec.window is None or window.spec.topic_id != topic_id
+        for floor in mark_floors_left(window.spec.floors, window.spec.deleted_at)
+    ]
 
 
 def may_restore(window: DeletedTopic, namespace: str, annotations: Mapping[str, str]) -> bool:

@@ -222,6 +222,8 @@ class RedriveRoute:
     """The target's partitioner, unless it is Murmur2."""
     by_key: bool = False
     """Whether keys choose the partition even if the target has the one that the headers name."""
+    restored_ms: int | None = None
+    """The time of the origin's restore from an archive: earlier pointers name other records now."""
 
 
 @dataclass(frozen=True, slots=True)

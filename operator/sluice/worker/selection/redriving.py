@@ -42,6 +42,7 @@ class UnroutedReason(IntEnum):
     REPEATED = -5
 
 
+_UNRESOLVABLE: Final = (MissingOriginal.GONE, MissingOriginal.YOUNGER, MissingOriginal.RESTORED)
 _SAMPLED: Final = frozenset({UnroutedReason.UNROUTABLE, UnroutedReason.UNRESOLVABLE})
 """The reasons for which sample records are reported."""
 
@@ -94,7 +95,8 @@ class RedriveRouting:
             for way, first in zip(rules.ways, firsts, strict=False)
         }
         origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
-        self.originals = OriginalRestorer(origin_ids) if origin_ids else None
+        restored_ms = {way.origin: way.restored_ms for way in rules.ways if way.restored_ms is not None}
+        self.originals = OriginalRestorer(origin_ids, restored_ms) if origin_ids else None
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
 
     def limit(self, destination: int) -> int:
@@ -175,7 +177,7 @@ class RedriveRouting:
             return UnroutedReason.EXHAUSTED
         if origin is None or origin.topic not in self._ways:
             return UnroutedReason.UNROUTABLE
-        if letter.lack in (MissingOriginal.GONE, MissingOriginal.YOUNGER):
+        if letter.lack in _UNRESOLVABLE:
             return UnroutedReason.UNRESOLVABLE
         target = self._ways[origin.topic]
         if target.keeps(origin.partition):
@@ -222,11 +224,13 @@ class RedriveRouting:
         topic = origin.topic[:_LONGEST_NAME]
         if origin.topic not in self._ways:
             return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics"
-        if letter.lack not in (MissingOriginal.GONE, MissingOriginal.YOUNGER):
+        if letter.lack not in _UNRESOLVABLE:
             differs = self._ways[origin.topic].by_key
             why = "isn't partitioned like its origin" if differs else f"has no partition {origin.partition}"
             return f"its target {why}, and has partitioner: Custom, so Sluice can't choose a partition"
         pointer = f"it points to offset {origin.offset} of {topic}-{origin.partition}"
+        if letter.lack is MissingOriginal.RESTORED:
+            return f"{pointer}, but the topic was restored from an archive since then, with other offsets"
         if letter.lack is MissingOriginal.YOUNGER:
             return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"
         return f"{pointer}, where there is no record (any more)"

@@ -34,15 +34,21 @@ class MissingOriginal(Enum):
     GONE = auto()
     YOUNGER = auto()
     """There is a record at the offset, which can't be the one that is meant."""
+    RESTORED = auto()
+    """The dead letter is from before a restore, which gave the records other offsets."""
     ONLY_COPY = auto()
     """The original is gone, and the dead letter has its key and value."""
 
 
 class OriginalRestorer:
-    """Replaces the dead letters of one partition. ``topic_ids``: Kafka's ids of the topics that they may point to."""
+    """Replaces the dead letters of one partition. ``topic_ids``: Kafka's ids of the topics that they may point to.
 
-    def __init__(self, topic_ids: Mapping[str, str]) -> None:
+    ``restored_ms``: for those that were restored from an archive, the time of that.
+    """
+
+    def __init__(self, topic_ids: Mapping[str, str], restored_ms: Mapping[str, int]) -> None:
         self.topic_ids = topic_ids
+        self._restored_ms = restored_ms
         self.found: dict[RecordOrigin, RecordRow] = {}
         """Existing records that dead letters refer to. Must be filled before these are restored."""
         self.begins_ms: dict[TopicPartition, int] = {}
@@ -91,6 +97,8 @@ class OriginalRestorer:
             if there is not None and there.key_and_value == letter.key_and_value:
                 return there
             return MissingOriginal.ONLY_COPY
+        if origin.topic in self._restored_ms and letter.timestamp < self._restored_ms[origin.topic]:
+            return MissingOriginal.RESTORED
         if there is None:
             return MissingOriginal.GONE
         # Records may be dated ahead, but hardly all of a partition.

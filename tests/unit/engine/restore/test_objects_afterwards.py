@@ -9,8 +9,8 @@ from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.restore.later_ids import TopicLifetime, find_later_ids
 from sluice.plan.restore.marker_acls import choose_acls, find_revocations
+from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, login_acl, revocation_acl
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl
 from tests.simulation.kafka.batches import NewRecord
@@ -267,9 +267,10 @@ def test_a_topic_that_was_created_again_isnt_taken_for_a_restored_one():
         TopicLifetime(40, 49, 3, "orders", "restored twice"),
         TopicLifetime(50, 59, 4, "orders", "unrelated"),
     ]
-    assert find_later_ids(lifetimes, timelines, 5)["first"] == ("restored", "restored twice")
-    assert find_later_ids(lifetimes, timelines, 15)["created again"] == ()
-    assert find_later_ids(lifetimes, timelines, 25)["restored"] == ("restored twice",)
+    other_ids = find_other_ids(lifetimes, timelines)
+    assert other_ids["first"] == ("restored", "restored twice")
+    assert other_ids["created again"] == other_ids["created after the restore"] == other_ids["unrelated"] == ()
+    assert other_ids["restored"] == ("first", "restored twice")
 
 
 @story

@@ -62,6 +62,7 @@ from sluice.plan.replay.planning.waiting_start import WaitingStart
 from sluice.plan.replay.position.offset_metadata import NOTHING
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.replay.recreated_topics import (
+    explain_renamed_marks,
     explain_stale_marks,
     infer_source_names,
     name_sources,
@@ -119,6 +120,8 @@ async def _check_marks(context: Context, admin: KafkaAdmin, job: ReplayJob, plan
             if isinstance(known, UnreadableEntry) or not known.begun:
                 continue
             restored = known.entry.restored and not is_cross_cluster(job.spec)
+            if (why := explain_renamed_marks(plan, names, known.entry.plan, known.entry.marked_as or ())) is not None:
+                return why
             if not restored and _source_ids(known.entry.plan) <= _source_ids(plan):
                 continue
             if (marked_as := known.entry.marked_as) is None:

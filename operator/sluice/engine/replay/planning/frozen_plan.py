@@ -17,6 +17,11 @@ from sluice.engine.replay.planning.delivery import find_declared_delivery
 from sluice.engine.replay.planning.live_writers import has_new_writes
 from sluice.engine.replay.planning.observation import add_archive_with_deleted, known_snapshots, observe_replay
 from sluice.engine.replay.planning.residency import boundary_of
+from sluice.engine.replay.planning.restored_topics import (
+    add_former_pointers,
+    check_earlier_copies,
+    refuse_former_offsets,
+)
 from sluice.engine.replay.planning.schemas import schemas_of, shares_registry
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
@@ -76,8 +81,13 @@ async def make_frozen_plan(
     if is_redrive_from_waiting(job.spec) and not whole_range:
         observations = [await add_waiting_start(context, kafkas.target, job, source) for source in observations]
     schemas = tuple(source.schemas for source in observations)
+    if (why := await refuse_former_offsets(context, job, observations)) is not None:
+        return PlanWithSchemas(PlanResult(None, why), schemas)
     whole = await asyncio.to_thread(plan_replay, job.spec, observations, now)
-    planned = whole if whole_range else await subtract_earlier_copies(context, kafkas.target, job, whole)
+    planned = whole = await add_former_pointers(context, job, observations[0], whole)
+    if not whole_range:
+        planned = await subtract_earlier_copies(context, kafkas.target, job, whole)
+        planned = await check_earlier_copies(context, kafkas.target, job, observations, planned)
     if whole.plan is None or planned.plan is None:
         return PlanWithSchemas(planned, schemas)
     why = explain_large_plan(planned.plan) or await explain_large_scan(context, job, planned.plan)

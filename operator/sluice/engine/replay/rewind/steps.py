@@ -25,6 +25,7 @@ from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.control import report_requests
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
+from sluice.engine.replay.rewind.earlier_runs import explain_former_goal, explain_restored_rewind, read_own_entries
 from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
@@ -43,6 +44,7 @@ from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.ownership import find_owners
 from sluice.plan.replay.control import ControlAct, apply_control_tokens, wanted_state
+from sluice.plan.replay.ledger_key import hash_rewind
 from sluice.plan.replay.planning.delivery import explain_missing_consent
 from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.replay.reports import ReplayReport, report_failed, report_suspended
@@ -174,10 +176,12 @@ class RewindSteps:
         if group_state.mark is not None:  # the operator died right after the commit
             await ledger.finish_by_mark(group_state.mark, format_time(self._context.clock()))
             await remove_rewind_mark(admin, group)
-        entries = await ledger.read(ledger_key_of(job))
+        entries = await read_own_entries(self._context, admin, ledger, job)
         entry, done, wish = entries.last, entries.done, wanted_state(job.status.control, paused=job.paused)
         if entry is not None and entry.state is RewindState.UNDONE and entry.plan is not None:
             return report_undone(entry.plan, entry.at)
+        if (why := await explain_restored_rewind(self._context, admin, job, entries, wish)) is not None:
+            return report_rewind_refused(job, why)
         if done is not None and done.plan is not None:
             if wish is Wanted.UNDO:
                 return await self._prepare_undo(job, admin, ledger, entry, done.plan, group_state)
@@ -233,6 +237,8 @@ class RewindSteps:
             if planned.plan is None:
                 return report_rewind_refused(job, planned.refusal or "")
             plan = planned.plan
+        if (why := await explain_former_goal(self._context, job, plan.topic_ids)) is not None:
+            return report_rewind_refused(job, why)
         back = {move.place.topic for move in plan.moved if move.before is None or move.shift < 0}
         if (why := explain_missing_consent(job.spec, find_at_most_once(self._context, job, back))) is not None:
             return report_rewind_refused(job, why)
@@ -296,7 +302,8 @@ class RewindSteps:
         return report_busy_group(job, who, until, now) if now < until else None
 
     def _build_entry(self, job: ReplayJob, state: RewindState, plan: RewindPlan | None) -> RewindEntry:
-        return RewindEntry(ledger_key_of(job), state, job.uid, plan, format_time(self._context.clock()))
+        now = format_time(self._context.clock())
+        return RewindEntry(ledger_key_of(job), state, job.uid, plan, now, hash_rewind(job.spec.rewind))
 
 
 def _find_current_plan(entry: RewindEntry | None, state: RewindState, observed: RewindInput) -> RewindPlan | None:

@@ -289,6 +289,7 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
         if topic["schema_map"] is None:
             del topic["schema_map"]
     for route in content.get("destinations", ()):
+        del route["restored_at"]  # it follows from the ids of the topics
         if route["by_key"] is None:
             del route["by_key"]
     content["partitions"] = [_hashed_partition(partition) for partition in plan.partitions]

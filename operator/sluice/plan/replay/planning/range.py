@@ -139,8 +139,9 @@ def explain_refused_range(chosen: Range, source: TopicDescription, known: Snapsh
             return snapshot.why
         if snapshot.topic_ids.get(source.name, source.id) != source.id:
             return (
-                f"topic {source.name} was deleted and created again after snapshot {snapshot.name} was taken, so the "
-                f"snapshot's offsets belong to other records now: set another bound in {field}"
+                f"topic {source.name} was deleted and created again after snapshot {snapshot.name} was taken, or "
+                "restored from an archive, so the snapshot's offsets belong to other records now: set another bound "
+                f"in {field}"
             )
     for number in wanted:
         for bound in _bounds_of(chosen, number):

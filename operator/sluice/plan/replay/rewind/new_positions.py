@@ -273,8 +273,9 @@ def _explain_outdated_snapshot(
     ids = _ids(observed.topics, places)
     if again := [name for name, id_ in ids.items() if snapshot.topic_ids.get(name, id_) != id_]:
         return (
-            f"topic {again[0]} was deleted and created again after snapshot {snapshot.name} was taken, "
-            "so the snapshot's offsets belong to other records now: list the other topics in spec.rewind.topics"
+            f"topic {again[0]} was deleted and created again after snapshot {snapshot.name} was taken, or restored "
+            "from an archive, so the snapshot's offsets belong to other records now: rewind to a time, or list the "
+            "other topics in spec.rewind.topics"
         )
     by_default = rewind.on_expired is None and requires_all_records(snapshot_reference(rewind) or "")
     if not by_default and rewind.on_expired is not OnExpired.FAIL:

@@ -1,4 +1,4 @@
-"""The ids that earlier restores gave to the topics of a point. The newest ledger and holds' statuses have these."""
+"""The ids that the topics of a point have had in other Kafkas. The newest ledger and statuses may have any of them."""
 
 from __future__ import annotations
 
@@ -18,17 +18,15 @@ class TopicLifetime(NamedTuple):
     topic_id: str
 
 
-def find_later_ids(
-    lifetimes: Iterable[TopicLifetime], timelines: Sequence[NewTimeline], commit: int
-) -> dict[str, tuple[str, ...]]:
-    """For each topic id, the ids that restores gave to the same topic after ``commit``.
+def find_other_ids(lifetimes: Iterable[TopicLifetime], timelines: Sequence[NewTimeline]) -> dict[str, tuple[str, ...]]:
+    """For each topic id, the ids that the same topic had before or after restores.
 
     Only the first topic of its name in a timeline was restored. One that was created again is another topic.
     """
     restored = {timeline.number: timeline.restored_commit for timeline in timelines}
     by_name: dict[str, list[TopicLifetime]] = {}
     origins: dict[str, str] = {}
-    later: dict[str, list[str]] = {}
+    ids: dict[str, list[str]] = {}
     for topic in sorted(lifetimes):
         earlier, point = by_name.setdefault(topic.name, []), restored.get(topic.timeline)
         origin = topic.topic_id
@@ -37,6 +35,5 @@ def find_later_ids(
             origin = next((origins[one.topic_id] for one in sources), origin)
         origins[topic.topic_id] = origin
         earlier.append(topic)
-        if topic.first_commit > commit:
-            later.setdefault(origin, []).append(topic.topic_id)
-    return {id_: tuple(other for other in later.get(origin, ()) if other != id_) for id_, origin in origins.items()}
+        ids.setdefault(origin, []).append(topic.topic_id)
+    return {id_: tuple(other for other in ids[origin] if other != id_) for id_, origin in origins.items()}

@@ -1,0 +1,48 @@
+"""The one place where reconcilers learn whether a cluster's Kafka was restored, and which ids its topics had before."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sluice.api.objects import Key
+from sluice.journal.restore_record import RestoreRecords, RestoreStage
+from sluice.kafka.errors import TOPIC_OR_GROUP_DENIED, KafkaRefusedError
+from sluice.plan.restore.progress import list_restored_topics
+from sluice.plan.restored_topics import NOT_RESTORED, RestoredTopics
+
+if TYPE_CHECKING:
+    from sluice.engine.runtime.reconciler import Context
+
+
+class RestoreLookup:
+    """Reads the record of a restore from Kafka. A MessagingCluster that was created later has no status of it."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._known: dict[Key, tuple[object, RestoredTopics]] = context.index.make_cluster_cache()
+
+    async def read(self, key: Key) -> RestoredTopics:
+        """The restored topics of a cluster. Kafka is asked once for each cluster, since a Kafka has one restore.
+
+        Raises:
+            WaitingError: the cluster is missing or isn't ready, as while it is being restored.
+            KafkaError: the record can't be read now.
+        """
+        cluster, admin = await self._context.clusters.connect_for_cleanup(key)
+        restore = cluster.status.restore
+        ended_at = restore.completion_time if restore else None
+        version = cluster.uid, cluster.status.cluster_id, ended_at
+        if (known := self._known.get(key)) is not None and known[0] == version:
+            return known[1]
+        try:
+            record = await RestoreRecords(admin, self._context.fence).read()
+        except KafkaRefusedError as error:
+            # Only a restore needs rights to the topic with the record, so most external Kafkas grant none.
+            if ended_at is not None or error.code not in TOPIC_OR_GROUP_DENIED:
+                raise
+            record = None
+        if record is not None and record.stage is not RestoreStage.ENDED:
+            return NOT_RESTORED
+        restored = list_restored_topics(record.plan, record.topic_ids, record.status) if record else NOT_RESTORED
+        self._known[key] = version, restored
+        return restored

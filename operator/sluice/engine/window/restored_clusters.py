@@ -1,0 +1,51 @@
+"""DeletedTopics whose topics were restored from an archive, and have other ids now."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from sluice.api.objects import DeletedTopic, cluster_key
+from sluice.engine.runtime.bulk import call_each, get_readable
+from sluice.engine.runtime.finalizers import finalizer_of
+from sluice.engine.runtime.reconciler import Context, Outcome, Results
+from sluice.engine.window.journal import WindowJournal
+from sluice.engine.window.steps import close_window
+from sluice.kube.errors import AlreadyExistsError
+from sluice.plan.window.deleted_topic import KIND, successor_of
+
+
+async def replace_after_restore(context: Context, windows: Sequence[DeletedTopic]) -> Results:
+    """Replace these DeletedTopics of one cluster if they have a former topic id, since a spec's id can't be changed.
+
+    Returns the results of those that must not be reconciled any further: their topics would count as lost.
+    """
+    key = cluster_key(windows[0].spec.cluster_ref, windows[0].namespace)
+    cluster = get_readable(context, key)
+    if cluster is None or cluster.status.restore is None or cluster.status.restore.completion_time is None:
+        return {}
+    [restored] = await call_each([key], context.restores.read)
+    if isinstance(restored, Exception):
+        return {window.key: restored for window in windows}
+    former = [window for window in windows if restored.is_former(window.spec.topic_id)]
+    answers = await call_each(former, lambda one: _replace(context, one, restored.current_id(one.spec.topic_id)))
+    return dict(zip((window.key for window in former), answers, strict=True))
+
+
+async def _replace(context: Context, window: DeletedTopic, topic_id: str) -> Outcome:
+    body = successor_of(window, topic_id)
+    if window.spec.window is not None:
+        body["metadata"]["finalizers"] = [finalizer_of(KIND)]
+    with suppress(AlreadyExistsError):
+        context.index.put(await context.kube.create(body))
+    if window.spec.window is not None:
+        cluster, admin = await context.clusters.connect_for_cleanup(
+            cluster_key(window.spec.cluster_ref, window.namespace)
+        )
+        await WindowJournal(context, cluster, admin).forget_offsets(window)
+    message = (
+        f"topic {window.spec.topic_name} was restored from an archive, and has the id {topic_id} now. {KIND}"
+        f" {body['metadata']['name']} replaces this one"
+    )
+    context.events.publish(window, "Normal", "Replaced", message)
+    return await close_window(context, window)

@@ -1,0 +1,110 @@
+"""Refusals and warnings for ReplayJobs that would use offsets from before a restore, which name other records now."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import datetime
+from typing import Final
+
+from sluice.api.objects import ReplayJob
+from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_range import End, Range, Start
+from sluice.plan.replay.planning.plan_input import milliseconds
+from sluice.plan.restored_topics import RestoredTopics
+from sluice.plan.text import name_items
+from sluice.plan.times import format_time
+
+_ANOTHER_RUN: Final = "delete this ReplayJob and apply it with another spec.runId"
+
+
+def list_restored(topic_ids: Mapping[str, str], restored: RestoredTopics) -> list[str]:
+    """The names of those topics whose ``topic_ids`` are from before the restore."""
+    return sorted(name for name, topic_id in topic_ids.items() if restored.is_former(topic_id))
+
+
+def has_offset_bound(chosen: Range) -> bool:
+    """Whether a range has an offset as a bound. Offset 0 is the beginning, also after a restore."""
+    bounds = [chosen.from_, chosen.to, *(bound for part in chosen.overrides for bound in (part.from_, part.to))]
+    return any(isinstance(bound, Start | End) and bound.offset for bound in bounds)
+
+
+def explain_former_offsets(job: ReplayJob, topic_ids: Mapping[str, str], restored: RestoredTopics) -> str | None:
+    """The reason to refuse a ReplayJob whose spec has offsets of these topics, if it is older than their restore."""
+    names = sorted(name for name, topic_id in topic_ids.items() if restored.former_ids(topic_id))
+    if not names or not restored.is_after(job.created):
+        return None
+    return (
+        f"{name_items('topic', names, 'were')} restored from an archive after this ReplayJob was created, so the"
+        " offsets in its spec name other records now. Delete this ReplayJob, and apply it with times or with"
+        " the new offsets"
+    )
+
+
+def explain_lost_rewind(at: str, names: list[str], restored: RestoredTopics) -> str | None:
+    """The reason that a Rewind of the restored topics ``names``, which was completed ``at``, may have had no effect."""
+    if not names or restored.older_point is None or not restored.has_lost(datetime.fromisoformat(at)):
+        return None
+    return (
+        f"this Rewind was completed at {at}, but its group was restored as of {format_time(restored.older_point)}, so"
+        f" the group may be where it was before the Rewind. To move it again, {_ANOTHER_RUN}"
+    )
+
+
+def describe_unfinished_rewind(names: list[str]) -> str:
+    """The refusal of a Rewind that had started, and wasn't recorded as completed, when its Kafka was lost."""
+    return (
+        f"this Rewind was under way before {name_items('topic', names, 'were')} restored from an archive, so it may"
+        f" have moved the group already. Check the group's lag. To move the group, {_ANOTHER_RUN}"
+    )
+
+
+def describe_impossible_undo(names: list[str]) -> str:
+    """The refusal to undo a Rewind from before a restore."""
+    return (
+        f"{name_items('topic', names, 'were')} restored from an archive since then, so the group's former offsets name"
+        " other records now. To move the group back, create another Rewind with a time"
+    )
+
+
+def describe_earlier_copy(job_name: str, names: list[str]) -> str:
+    """The warning about a replay that has copied to the same target from a source that was restored afterwards."""
+    return (
+        f"ReplayJob {job_name} copied records to this target before {name_items('topic', names, 'were')} restored from"
+        " an archive. Offsets have changed since then, so this replay may copy those records again"
+    )
+
+
+def refuse_after_earlier_copy(warning: str, *, is_same_run: bool) -> str:
+    """The refusal of a ReplayJob that is that earlier replay, or that would skip its records by their provenance."""
+    if is_same_run:
+        return f"{warning}. To copy them anyway, {_ANOTHER_RUN}"
+    return f"{warning}. Create a ReplayJob without spec.skipPresent, or with by: Header or Field"
+
+
+def mark_former_pointers(
+    plan: ReplayPlan, oldest_ms: Iterable[int | None], restored: RestoredTopics
+) -> tuple[ReplayPlan, list[str]]:
+    """A Redrive's plan with the time before which pointers are invalid, and a warning if its range may have any.
+
+    A share group's dead letter has the broker's time, and a restore keeps timestamps. ``oldest_ms``: the time of the
+    first dead letter in each partition of the range, if it is known.
+    """
+    if (ended := restored.completed_at) is None or plan.destinations is None:
+        return plan, []
+    is_source_restored = bool(restored.former_ids(plan.source_topic_id)) or restored.is_former(plan.source_topic_id)
+    names = [
+        route.origin
+        for route in plan.destinations
+        if route.origin_id is not None and (is_source_restored or restored.former_ids(route.origin_id))
+    ]
+    routes = [to.model_copy(update={"restored_at": ended}) if to.origin in names else to for to in plan.destinations]
+    plan = plan.model_copy(update={"destinations": routes})
+    if not names or all(time is not None and time >= milliseconds(ended) for time in oldest_ms):
+        return plan, []
+    warning = (
+        f"this cluster was restored from an archive at {format_time(ended)}, which changed the offsets of"
+        f" {name_items('topic', names)}. Earlier dead letters that are only pointers aren't sent, and count as"
+        " unresolvable. To get their originals, replay those offsets from the archive, with the topic's former id in"
+        " spec.source.archive.topicId"
+    )
+    return plan, [warning]
