@@ -84,7 +84,7 @@ LENGTHS = {
     "letters": 3,
     "pace": 2,
     "formats": 3,
-    "shared": 10,
+    "shared": 8,
     "lifetimes": 5,
     "operations": 2,
     "production": 8,

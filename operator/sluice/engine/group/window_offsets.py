@@ -65,11 +65,13 @@ class WindowOffsets:
             lacking = {place.topic for _, place in find_missing(group, committed[name])}
             # There the group goes to the end. The scan does that too, and tells it in the group's own status.
             lacking -= set(find_at_most_once_topics(self._context, cluster, lacking & group.status.topic_ids.keys()))
+            refusals = []
             for window in (windows[topic] for topic in sorted(lacking)):
                 if (snapshot := recent_snapshots(window, await saved.read(window)).get(name)) is not None:
-                    await saved.restore(window, snapshot)
+                    refusals += await saved.restore(window, snapshot)
             committed[name] = dict((await admin.each_group_offsets({name: None})).all()[name])
-            self._unsaved[group.key] = find_missing(group, committed[name])
+            if not refusals:  # otherwise the next scan tries again, as when a member has just joined
+                self._unsaved[group.key] = find_missing(group, committed[name])
 
         due = []
         for group in groups if windows else ():

@@ -8,7 +8,6 @@ from sluice.api.objects import Key
 from tests.simulation.simulation import OPERATOR_PRINCIPAL
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER_REF
-from tests.simulation.subjects.replays.workers import ENDED
 from tests.simulation.subjects.shared.clients import RECORD_KEYS
 from tests.simulation.subjects.shared.topics import CUSTOMERS, NAMES, NAMESPACE
 
@@ -67,7 +66,7 @@ class SharedErasures(Subject):
             for one in values
             if one in copies and copies[one][1].cause is None
         }
-        pending = self._find_pending_replays()
+        pending = set(simulation.replays.list_pending())
         self.all.append(Erasure(erasure, name, RECORD_KEYS[key], early, simulation.now, values, copied_to, pending))
         secret = {
             "apiVersion": "v1",
@@ -79,10 +78,6 @@ class SharedErasures(Subject):
         simulation.kubectl("create", secret)
         spec = {"clusterRef": CLUSTER_REF, "topic": name, "secretName": erasure.name}
         simulation.apply(*erasure, spec | ({"allowEarlyCompaction": True} if early else {}))
-
-    def _find_pending_replays(self):
-        replays = self.simulation.replays.all.values()
-        return {replay for replay in replays if self.simulation.get(replay.key) and replay.phase not in ENDED}
 
     def is_under_way(self, name):
         return any(one.topic == name and self._has_phase(one, (*_UNDER_WAY, "AwaitingApproval")) for one in self.all)
@@ -114,7 +109,7 @@ class SharedErasures(Subject):
             status = simulation.get_status(erasure.key)
             erasure.listed |= {copy["where"] for copy in status.get("copies", ())}
             if not erasure.is_judged:
-                erasure.pending &= self._find_pending_replays()
+                erasure.pending &= set(simulation.replays.list_pending())
             if any(part.get("amendments") for part in status.get("archives", ())):
                 erasure.hidden = min(erasure.hidden, simulation.now)
             if status.get("phase") in _GONE and (left := [one for one in erasure.values if one.cause is None]):
@@ -144,13 +139,15 @@ class SharedErasures(Subject):
             simulation.violate("an Erasure ends, or says truly why it waits", details)
 
     def _list_unexplained(self):
-        return [one for one in self.all if self._has_phase(one, _UNDER_WAY) and not self._lacks_key(one)]
+        return [one for one in self.all if self._has_phase(one, _UNDER_WAY) and not self._must_wait(one)]
 
-    def _lacks_key(self, erasure):
-        """Sluice deletes the Secret with the result, which a restore without statuses forgets."""
+    def _must_wait(self, erasure):
         simulation, secret = self.simulation, erasure.key._replace(kind="Secret")
-        is_told = f"Secret {secret.name} doesn't exist" in simulation.get_condition(erasure.key).get("message", "")
-        return is_told and simulation.get(secret) is None
+        ready = simulation.get_condition(erasure.key)
+        if ready.get("reason") == "TopicNotFound":
+            return erasure.topic not in simulation.kafka.topics
+        # Sluice deletes the Secret with the result, which a restore without statuses forgets.
+        return f"Secret {secret.name} doesn't exist" in ready.get("message", "") and simulation.get(secret) is None
 
     def _has_phase(self, erasure, phases):
         return self.simulation.get(erasure.key) and self.simulation.get_status(erasure.key).get("phase") in phases

@@ -12,6 +12,8 @@ from tests.simulation.subjects.shared.groups import GROUP_KEYS
 from tests.simulation.subjects.shared.topics import NAMES
 
 _SCAN_SECONDS = 60
+_RACE_SECONDS = 0.02
+"""A window and a snapshot may both replace a vanished offset at once. Then each commit is judged as the first."""
 
 
 class OwedWarning(NamedTuple):
@@ -33,6 +35,8 @@ class OffsetChecks(Subject):
         self._read = 0
         self._lost = {}
         """By place, the offset that has vanished, and the time of that."""
+        self._replaced = {}
+        """By place, when Sluice has replaced a vanished offset, and the entry that `_lost` had."""
         self._known_to = {}
         """By place, the uid of the ConsumerGroup whose status has shown that the group has started there."""
         self._saved, self._windows = set(), {}
@@ -84,8 +88,7 @@ class OffsetChecks(Subject):
         for name in NAMES:
             is_open = simulation.record_checks.is_in_window(name)
             if is_open and not self._windows.get(name) and "OffsetFetch" not in simulation.kafka.refuses:
-                opened = simulation.now - 10  # the checks come some seconds after the window's first step
-                self._saved |= {place for place in places if place[1] == name and self._had_offset(place, opened)}
+                self._saved |= {one for one in places if one[1] == name and None not in self._list_in_window(one)}
             self._windows[name] = is_open
 
     def _get_offsets(self, group):
@@ -95,8 +98,11 @@ class OffsetChecks(Subject):
         """Each offset that the group has had at the place, with its time."""
         return self.simulation.clients.find_history(place[1]).offsets[place[0], place[2]]
 
-    def _had_offset(self, place, since):
-        return None not in list_values_between(self._list_offsets(place), since, math.inf)
+    def _list_in_window(self, place, before=math.inf):
+        """The offsets that the group has had since the Topic was deleted. Sluice saves them every ten minutes."""
+        window = self.simulation.topics.find_open_window(place[1])
+        deleted = datetime.fromisoformat(window["spec"]["deletedAt"]).timestamp()
+        return list_values_between(self._list_offsets(place), deleted, before - 1e-6)
 
     def _follow(self, change):
         place = change.subject
@@ -108,6 +114,11 @@ class OffsetChecks(Subject):
             if change.principal == OPERATOR_PRINCIPAL:
                 self._check_deletion(change)
         else:
+            time, loss = self._replaced.pop(place, (0, None))
+            if change.principal == OPERATOR_PRINCIPAL and change.time - time < _RACE_SECONDS:
+                self._lost[place], change = loss, change._replace(before=None)
+            if change.principal == OPERATOR_PRINCIPAL and place in self._lost:
+                self._replaced[place] = change.time, self._lost[place]
             former, lost_at = self._lost.pop(place, (change.before, change.time))
             if change.principal == OPERATOR_PRINCIPAL and change.after != former:
                 self._check_commit(change, former, lost_at)
@@ -143,17 +154,11 @@ class OffsetChecks(Subject):
             simulation.violate("nothing is repeated in an AtMostOnce topic without a consent", what)
         has_snapshots = uid and "snapshots" in simulation.get(GROUP_KEYS[group])["spec"]
         is_excused = change.before is not None or has_snapshots or any(at_most_once)
-        if place in self._saved and not is_excused and not self._is_saved_offset(place, change):
+        if place in self._saved and not is_excused and change.after not in self._list_in_window(place, change.time):
             simulation.violate("a deletion window keeps the offsets of the topic's groups", what)
         has_had = change.after in [offset for time, offset in self._list_offsets(place) if time < change.time]
         if is_known and not (change.before is None and has_had and name in self._had_window):
             self._owed.append(OwedWarning(group, uid, lost_at - _SCAN_SECONDS, change.time, what))
-
-    def _is_saved_offset(self, place, change):
-        """Whether the group has had this offset since the Topic was deleted. Sluice saves it every ten minutes."""
-        window = self.simulation.topics.find_open_window(place[1])
-        deleted = datetime.fromisoformat(window["spec"]["deletedAt"]).timestamp()
-        return change.after in list_values_between(self._list_offsets(place), deleted, change.time - 1e-6)
 
     def _check_rewinds(self, change, what):
         """Whether a Rewind has planned this commit, or undoes it. Such a Rewind has to keep the topic's policy."""

@@ -12,21 +12,14 @@ from tests.simulation.subjects.shared.replays import COPY_OPTIONS, GOALS, OTHER
 from tests.simulation.subjects.shared.topics import KEYS, LETTERS, RETENTIONS
 
 _LASTING = (
-    *("copy from it", "copy into it", "redrive"),
+    *("copy from it", "copy into it", "redrive", "erasure"),
     *("unapproved copy from it", "unapproved copy into it", "unapproved rewind", "unapproved erasure"),
-    *(
-        "hold",
-        "hold",
-        "window",
-        "window",
-        "window",
-        "window of dead letters",
-        "erasure",
-        "no Topic",
-        "no ConsumerGroup",
-    ),
+    *("hold", "hold", "window", "window", "window", "window of dead letters"),
+    *("no Topic", "no ConsumerGroup", "members", "backup"),
 )
-_BRIEF = ("rewind", "other retention", "other retention", "stricter policy", "growth", "backup", "consumption")
+_BRIEF = ("rewind", "other retention", "other retention", "stricter policy", "growth", "consumption")
+_CRASHES = 0.15
+"""The share of the beginnings and ends in which the operator is killed."""
 _PAUSES = (None, None, None, "2h", "4d", "8d", "15d")
 
 
@@ -43,17 +36,24 @@ class Overlaps(Subject):
         second=(*_LASTING, *_BRIEF),
         pause=_PAUSES,
         nested=(False, True),
-        variant=range(100),
+        variant=range(1000),
     )
     def overlap(self, name, first, second, pause, nested, variant):
         """Both begin, time passes, and both end. If they are ``nested``, the second ends first."""
         chance = random.Random(variant)  # noqa: S311 - it has to be repeatable
-        ends = [self._begin(feature, name, chance) for feature in (first, second)]
+        ends = []
+        for feature in (first, second):
+            self._risk_crash(chance)
+            ends.append(self._begin(feature, name, chance))
         if pause:
             self.simulation.faults.skip(time=pause)
-        for end in reversed(ends) if nested else ends:
-            if end:
-                end()
+        for end in filter(None, reversed(ends) if nested else ends):
+            self._risk_crash(chance)
+            end()
+
+    def _risk_crash(self, chance):
+        if chance.random() < _CRASHES:
+            self.simulation.faults.kill_operator_after(writes=chance.randint(1, 11), then=0)
 
     def _begin(self, feature, name, chance):
         """Begin a feature on a topic; returns the function that ends it, or None."""
@@ -88,6 +88,9 @@ class Overlaps(Subject):
                 topics.change_retention(name=name, to=chance.choice(list(RETENTIONS)), consents=True)
             case "stricter policy":
                 topics.change(name=name, to=chance.choice(("two approvals", "in eu", "at most once")))
+            case "members":
+                simulation.clients.join(group="billing")
+                return simulation.clients.leave
             case "growth":
                 topics.grow(name=name, consents=True)
             case "backup":

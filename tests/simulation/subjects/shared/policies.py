@@ -97,7 +97,9 @@ class Policies(Subject):
 
     def check_calm(self):
         simulation = self.simulation
-        most = max(_count_needed(specs) for specs in self._list_states(NAMES, simulation.now, simulation.now))
+        specs = [body["spec"] for body in simulation.kubernetes.peek_all("Topic")]
+        specs += [body["spec"]["former"]["spec"] for body in simulation.kubernetes.peek_all("DeletedTopic")]
+        most = _count_needed([{}, *specs])
         for body in self.list_waiting():
             message = ready_condition(body)["message"]
             needed = int(re.search(r"needs (\d+) approval", message)[1])

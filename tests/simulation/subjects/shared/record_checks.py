@@ -53,7 +53,7 @@ class RecordChecks(Subject):
         self._allowed = {name: set() for name in NAMES}
         """The retentions that a topic may have: the last one that was ready, and those consented to since."""
         self._was_empty = dict.fromkeys(NAMES, True)
-        self._compacted_freely_at = defaultdict(float)
+        self._compacted_freely_at, self._lags = defaultdict(float), {}
         self._floor_seconds, self._floors = {}, {}
         self._holds, self._windows, self._stale_windows = {}, {}, set()
         self._deletable_from, self._ever_deletable_from = {}, {}
@@ -67,6 +67,10 @@ class RecordChecks(Subject):
         self._stale_windows = {body["metadata"]["uid"] for body in self.simulation.kubernetes.peek_all("DeletedTopic")}
         self._deletable_from = dict(self._ever_deletable_from)
         self._was_restored = True
+        # Kafka's settings don't show for whom records are kept, so there the backup's word counts.
+        for name, body in ((name, self.simulation.get(key)) for name, key in KEYS.items()):
+            if body and (retention := _read_retention(body["spec"])).groups:
+                self._allowed[name].add(retention)
 
     def is_in_window(self, name):
         """Whether a deletion window has said that it keeps the topic's records and offsets, and is still open."""
@@ -111,8 +115,9 @@ class RecordChecks(Subject):
                 self._allowed[name].add(_read_retention(body["spec"]))
         self._was_empty[name] = is_empty
         # Kafka compacts a record that it has cleaned before whatever its age, so the lag protects only later records.
-        if any(not one.compacted for one in self._allowed[name]) or simulation.erasures.may_compact_early(name):
-            self._compacted_freely_at[name] = simulation.now
+        lags = {one.compacted for one in self._allowed[name]}
+        if lags != self._lags.get(name) or simulation.erasures.may_compact_early(name):
+            self._compacted_freely_at[name], self._lags[name] = simulation.now, lags
 
     def _find_floor(self, name):
         if self.simulation.is_ready(KEYS[name]):

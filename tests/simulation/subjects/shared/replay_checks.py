@@ -5,7 +5,6 @@ from collections import defaultdict
 from datetime import datetime
 
 from tests.simulation.subject import Subject
-from tests.simulation.subjects.replays.workers import ENDED
 from tests.simulation.subjects.shared.topics import LETTERS, NAMES
 
 _WHOLE = "a completed replay has copied all that was asked for, or says what is missing"
@@ -38,7 +37,7 @@ class ReplayChecks(Subject):
                 if self._read[history, partition] < len(written):
                     self._read_partition(history, partition)
         for replay in self.simulation.replays.all.values():
-            if replay.phase == "Completed" and "source" in replay.spec and replay not in self._judged:
+            if replay.phase == "Completed" and "source" in replay.spec and self._may_judge(replay):
                 self._judged.add(replay)
                 self._check_whole(replay)
             if replay.phase == "Failed" and "a right is missing" in replay.words:
@@ -108,6 +107,11 @@ class ReplayChecks(Subject):
 
     # Completeness
 
+    def _may_judge(self, replay):
+        """Another replay's open transaction may hide some of the copies yet."""
+        logs = (log for target in self._list_targets(replay) for log in target.topic.partitions)
+        return replay not in self._judged and all(log.stable_end == log.end for log in logs)
+
     def _check_whole(self, replay):
         history, progress = self._history.topics[replay.plan["sourceTopicId"]], replay.status.get("progress", {})
         if any(target.deleted < math.inf for target in self._list_targets(replay)):
@@ -161,19 +165,21 @@ class ReplayChecks(Subject):
         simulation.violate("a replay ends, or says truly why it waits", f"{open_[0].key}: {open_[0].words}")
 
     def _list_unexplained(self):
-        replays = [replay for replay in self.simulation.replays.all.values() if self.simulation.get(replay.key)]
-        return [one for one in replays if one.phase not in ENDED and not self._must_wait(one)]
+        return [replay for replay in self.simulation.replays.list_pending() if not self._must_wait(replay)]
 
     def _must_wait(self, replay):
         """Whether the reason of a replay that waits is true."""
         simulation, reason = self.simulation, self.simulation.get_condition(replay.key).get("reason")
         source = replay.spec.get("source", {})
         missing = [name for name in NAMES if name not in simulation.kafka.topics]
+        is_left_out = "archive" in source and source["topic"] in simulation.archive.left_out
         if reason == "ClusterRefusesNamespace" and "archive" in source:
-            return source["topic"] in missing or simulation.topics.find_open_window(source["topic"])
+            return is_left_out or source["topic"] in missing or simulation.topics.find_open_window(source["topic"])
+        if reason == "Progressing" and "waiting dead letters in its plan" in replay.words:
+            others = [one for one in simulation.replays.list_pending() if one is not replay]
+            return any(one.key.name in replay.words for one in others)
         if reason == "AwaitingApproval":  # `Policies` checks that
             return True
         if reason == "InDeletionWindow":
             return any(simulation.topics.find_open_window(name) and name in replay.words for name in NAMES)
-        is_left_out = "archive" in source and source["topic"] in simulation.archive.left_out
         return reason == "TopicNotFound" and (is_left_out or any(name in replay.words for name in missing))

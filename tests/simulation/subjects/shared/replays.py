@@ -104,6 +104,10 @@ class SharedReplays(Subject):
         rewind |= {"topics": [{"topic": name}]} if name else {}
         self._create("rewind", {"mode": "Rewind", "rewind": rewind}, "quick", repeats)
 
+    def list_pending(self):
+        """The replays that have an object, and haven't ended."""
+        return [replay for replay in self.all.values() if self.simulation.get(replay.key) and replay.phase not in ENDED]
+
     def list_names(self, *phases):
         statuses = {name: self.simulation.get_status(replay.key) for name, replay in self.all.items()}
         return [name for name, status in statuses.items() if status.get("phase") in phases]
@@ -137,7 +141,7 @@ class SharedReplays(Subject):
 
     def notice_restore(self, backup_time, with_statuses):
         for replay in self.all.values():
-            replay.running_since = math.inf
+            replay.status, replay.running_since = self.simulation.get_status(replay.key), math.inf
 
     def _steer(self, name, verb):
         simulation = self.simulation
