@@ -52,12 +52,17 @@ def describe_start_at_end(group: str, places: Sequence[TopicPartition], snapshot
     )
 
 
-def describe_needed_rewind(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
+def describe_needed_decision(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
     """The message for a group that may neither go back nor go to the end without a person's decision."""
+    repeat = (
+        f"rewind the group to snapshot:{snapshot} with --allow-repeats-in"
+        if snapshot
+        else "remove spec.delivery from the Topic until the group has its offsets"
+    )
     return (
         f"{_describe_loss(group, places)}. An earlier offset would repeat records, and at the end untilConsumedBy would"
-        " delete records that the group hasn't read, so Sluice commits neither. Before its consumers start, rewind the"
-        f" group to Latest, or to {f'snapshot:{snapshot}' if snapshot else 'an earlier place'} with --allow-repeats-in"
+        f" delete records that the group hasn't read, so Sluice commits neither. If its consumers can take repeats,"
+        f" {repeat}. Otherwise commit its offsets with kafka-consumer-groups.sh --reset-offsets before they start"
     )
 
 
