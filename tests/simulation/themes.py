@@ -1,6 +1,7 @@
 """The subjects that run together. A subject comes after those that it uses."""
 
 from tests.simulation.subjects import archives
+from tests.simulation.subjects.access import ACCESS
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.consumed_records import ConsumedRecords
 from tests.simulation.subjects.consumers import Consumers
@@ -18,6 +19,7 @@ from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.operations import OPERATIONS
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.pace import PACE
+from tests.simulation.subjects.policies import POLICIES
 from tests.simulation.subjects.positions import Positions
 from tests.simulation.subjects.production import PRODUCTION
 from tests.simulation.subjects.recoveries import RECOVERIES
@@ -63,6 +65,8 @@ THEMES = {
     "copying": (ExternalCluster, ReplayWorkers, Copying),
     "redrives": (ExternalCluster, ServiceFaults, ReplayWorkers, WorkerPods, Redrives, Rewinds, Traces),
     "letters": (ExternalCluster, ReplayWorkers, *LETTERS),
+    "policies": (ExternalCluster, ReplayWorkers, *POLICIES),
+    "access": ACCESS,
     "users": (ExternalCluster, ServiceFaults, GitOps, Users, OwnPasswords),
     "keys": (OwnCluster, Faults, GitOps, Users, OwnPasswords, Authorities),
     "pods": (ExternalCluster, Faults, ReplayWorkers, WorkerPods, Copies),
@@ -78,6 +82,8 @@ THEMES = {
     "production": PRODUCTION,
 }
 LENGTHS = {
+    "access": 3,
+    "policies": 4,
     "recoveries": 5,
     "starts": 20,
     "copying": 4,

@@ -10,6 +10,7 @@ from pydantic import ValidationError
 
 from sluice.api import objects
 from sluice.api.schema import TopicSchema
+from sluice.plan import topic_policy
 from tests.simulation.coverage.fields import find_spec_schema, list_fields
 from tests.simulation.history import draw
 from tests.simulation.kubernetes import schema
@@ -26,6 +27,7 @@ _UNSPECIFIC = (
 def find_dependent_check(field, theme, seed):
     """The promise that this history breaks when the operator misreads the field; None if it breaks none."""
     read_spec, read_schema = objects._spec, TopicSchema.model_validate
+    read_policy = topic_policy.read_policy
 
     def misread_spec(kind, raw, **options):
         if field.startswith(f"{kind.kind}."):
@@ -39,7 +41,17 @@ def find_dependent_check(field, theme, seed):
             raw = json.loads(_misread(field, json.dumps(spec))).get("schema", {})
         return read_schema(raw, **options)
 
-    with patch.object(objects, "_spec", misread_spec), patch.object(TopicSchema, "model_validate", misread_schema):
+    def misread_policy(body, **options):
+        """A topic's policy is read from the stored object, whose spec may be unreadable as a whole."""
+        if body["kind"] == "Topic" and field.startswith("Topic."):
+            body = body | {"spec": json.loads(_misread(field, json.dumps(body["spec"])))}
+        return read_policy(body, **options)
+
+    with (
+        patch.object(objects, "_spec", misread_spec),
+        patch.object(TopicSchema, "model_validate", misread_schema),
+        patch.object(topic_policy, "read_policy", misread_policy),
+    ):
         violation = draw(theme, seed).violation
     return violation.check if violation and violation.check not in _UNSPECIFIC else None
 

@@ -16,5 +16,9 @@ UNDRAWN = {
     "MessagingCluster.deletionProtection": "The theme `operations` checks it, but the measure can't show that:"
     " the operator reads it from the stored object, and only a parsed spec is misread."
     " tests/unit/simulation/test_cluster_deletion.py has it as well.",
+    "Archive.clusterRef.namespace": "Its only valid value is its default. tests/unit/handlers/test_archives.py has the"
+    " refusal of others.",
+    "DeletedTopic.clusterRef.namespace": "In the DeletedTopic that Sluice acts on, it equals its default. It only marks"
+    " the copy in the Topic's namespace, which tests/unit/engine/window/test_windows.py shows to have no effect.",
 }
 """By the field's path. A path names one field, so that a new field beside it can't be forgotten."""

@@ -1,5 +1,6 @@
 """The cluster's manifest, and the operator's ways to its nodes besides Kafka's protocol."""
 
+import inspect
 import random
 import re
 from functools import cache, partial
@@ -99,7 +100,9 @@ class OwnCluster(Subject):
 
     def prepare(self):
         simulation = self.simulation
-        reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands, read_recovery=no_recovery)
+        reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands)
+        if "read_recovery" in inspect.signature(ClusterReconciler).parameters:  # release 0.3.0 lacks it
+            reconciler = partial(reconciler, read_recovery=no_recovery)
         simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
         prepare_for_own_nodes(simulation)
         simulation.kubernetes.watch(self._call_kubelet, {"StatefulSet", "Pod", "PersistentVolumeClaim"})

@@ -9,10 +9,16 @@ from tests.simulation.subject import Subject
 from tests.simulation.subjects.cluster import CLUSTER, NAMESPACES
 from tests.simulation.subjects.gitops import PAUSED
 from tests.simulation.subjects.users.credentials import Credentials, read_certificate
+from tests.simulation.subjects.users.endings import ALERTED, find_warning_time, has_warning, is_alert_firing
 
 REVOKE = "sluice.dev/revoke"
 USERS = {namespace: Key("User", namespace, f"{namespace}.app") for namespace in NAMESPACES}
 _RETRIES = 15
+_OVERLAP = ("replacedAt", "endsAtLatest")
+
+
+def _to_time(text):
+    return datetime.fromisoformat(text).timestamp()
 
 
 def to_secret_key(user):
@@ -21,11 +27,12 @@ def to_secret_key(user):
 
 @dataclass
 class Client:
-    """It keeps the credentials that it started with."""
+    """It keeps the credentials that it started with. ``warned_by``: the operator that first saw its end coming."""
 
     credentials: Credentials
     address: str
     started: float
+    warned_by: object = None
 
 
 class AccessPromises(Subject):
@@ -141,6 +148,11 @@ class AccessPromises(Subject):
             yield from self._list_untold_states(user)
         for client in self.clients:
             yield from self._list_untold_ends(client.credentials)
+            user, login = client.credentials.user, client.credentials.login
+            if self._is_about_to_end(client, simulation.get_status(user)) and not is_alert_firing(
+                simulation, user, login
+            ):
+                yield ALERTED, f"no alert fires for {login}: {simulation.get_condition(user)}"
 
     def _list_untold_states(self, user):
         simulation = self.simulation
@@ -182,6 +194,23 @@ class AccessPromises(Subject):
         ]
         if not any(f" {credentials.login} " in text and "former" in text for text in told):
             simulation.violate("a working client is named before it is cut off", f"{credentials.login} is refused")
+        # An operator that dies may lose its last Events.
+        if (
+            client.warned_by
+            and client.warned_by.alive
+            and not has_warning(simulation, credentials.user, credentials.login)
+        ):
+            simulation.violate(ALERTED, f"{credentials.login} is refused, and no Warning came before")
+
+    def _is_about_to_end(self, client, status):
+        """Whether the status shows that Sluice has seen the client's login in use when it was time to warn."""
+        return any(
+            former["name"] == client.credentials.login
+            and former.get("inUse")
+            and "endsAtLatest" in former
+            and _to_time(former["lastUsed"]) >= find_warning_time(*(_to_time(former[name]) for name in _OVERLAP))
+            for former in status.get("formerLogins", ())
+        )
 
     def _list_untold_ends(self, credentials):
         simulation, user = self.simulation, credentials.user
@@ -207,6 +236,9 @@ class AccessPromises(Subject):
             self.upset(user)
             self.forget_revocations(user)
         elif key == user:
+            for client in self.clients:
+                if client.warned_by is None and self._is_about_to_end(client, body.get("status", {})):
+                    client.warned_by = self.simulation.operator
             self.revoked += self.requests.pop(body.get("status", {}).get("revoke"), ())
             if user.namespace not in self.cluster_spec.get("allowedNamespaces", ()):
                 self.forget_revocations(user)

@@ -16,6 +16,7 @@ from tests.unit.engine.archive.archives import (
     replace_kafka,
     set_restore,
 )
+from tests.unit.engine.world import CLUSTER
 
 
 async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(world):
@@ -129,3 +130,17 @@ async def test_a_new_topic_reaches_the_running_writer(world, archive):
     assert {key.topic_id for key in given.keys} == set(given.names)
     assert "payments" in {acl.name for acl in world.acls}
     assert find_jobs(world) == [job]
+
+
+async def test_the_residency_in_another_messaging_cluster_for_the_same_kafka_counts(world):
+    key = world.put_archive(regions=["us"])
+    await world.settle(key)
+    assert list_archived(world) == {"orders"}
+    kafka_id = (await (await world.admin()).describe_cluster()).cluster_id
+    theirs = world.put("MessagingCluster", "theirs", {"external": {"bootstrapServers": ["kafka:9092"]}})
+    for cluster in (CLUSTER, theirs):
+        world.merge(cluster, {"status": {"clusterId": kafka_id}})
+    world.put("Topic", "orders", {"clusterRef": {"name": "theirs"}, "residency": ["eu"]})
+    await go_on(world, key)
+    assert list_archived(world) == set()
+    assert "orders: its Topic's spec.residency doesn't allow us" in world.message(key, "AllTopicsArchived")

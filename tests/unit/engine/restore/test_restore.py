@@ -434,6 +434,15 @@ async def test_a_rehearsal_is_held_to_the_archived_clusters_residency_and_approv
 
 
 @story
+async def test_a_restore_warns_that_groups_repeat_records_of_an_at_most_once_topic(world):
+    await archive_kafka(world)
+    await lose_everything(world)
+    world.put("Topic", "orders", {"delivery": "AtMostOnce"})
+    warnings = (await advance(world, 2, workers=False))["warnings"]
+    assert any("topic orders has delivery: AtMostOnce, and groups get their offsets" in one for one in warnings)
+
+
+@story
 async def test_its_start_is_audited_before_any_record_is_copied(world):
     await archive_kafka(world)
     await lose_everything(world)

@@ -1,0 +1,48 @@
+"""A topic's policy holds for whoever reads or repeats its records. The acts check the promises themselves."""
+
+import pytest
+
+from tests.simulation.history import story
+
+
+@pytest.mark.parametrize("fate", ["is deleted", "is replaced", "loses its namespace"])
+def test_a_replay_goes_on_waiting_for_approvals_when_the_topic_that_asks_for_them_goes(fate):
+    with story("policies", 1) as simulation:
+        simulation.guarded.copy(policy="the topic asks for two", fate=fate, early=False)
+        assert any(one.reason == "Approved" for one in simulation.notices)
+
+
+def test_records_in_a_deletion_window_of_another_teams_cluster_stay_in_their_region():
+    with story("policies", 1) as simulation:
+        simulation.guarded.copy(residency="eu", target="anywhere", of_sibling=True, fate="is deleted")
+        assert any("spec.former.spec.residency of DeletedTopic kafka/" in one.text for one in simulation.notices)
+
+
+def test_a_rewind_in_a_deletion_window_needs_the_consent_to_repeats():
+    with story("policies", 1) as simulation:
+        simulation.guarded.rewind(
+            policy="nobody asks", to="Earliest", delivery="AtMostOnce", consent=False, fate="is deleted"
+        )
+        assert any(one.reason == "Refused" for one in simulation.notices)
+
+
+@pytest.mark.parametrize("protection", ["none", "snapshots", "window"])
+def test_a_group_whose_offsets_expire_in_an_at_most_once_topic_goes_to_the_end(protection):
+    with story("policies", 1) as simulation:
+        simulation.lost.lose(delivery="AtMostOnce", protection=protection)
+        assert set(simulation.kafka.groups["reader-of-sms-1"].offsets.values()) == {5}
+
+
+@pytest.mark.parametrize("protection", ["none", "snapshots"])
+def test_a_person_decides_if_going_to_the_end_would_delete_unread_records(protection):
+    with story("policies", 1) as simulation:
+        simulation.lost.lose(delivery="AtMostOnce", protection=protection, is_kept=True)
+        assert any(one.type == "Ready=False" and "commits neither" in one.text for one in simulation.notices)
+
+
+def test_a_warning_and_an_alert_come_a_week_before_max_overlap_cuts_off_a_client():
+    with story("access", 1) as simulation:
+        simulation.rotations.overlap(unused="2h", overlap="20d", level="cluster", client="stays")
+        (warning,) = [one for one in simulation.notices if one.reason == "LoginEnding"]
+        (end,) = [one for one in simulation.notices if one.reason == "LoginEnded"]
+        assert (round((end.time - warning.time) / 86_400), "last by 10.0.0.7" in warning.text) == (7, True)
