@@ -60,7 +60,10 @@ class Backpressure(Subject):
         behind_from = simulation.now + (0 if objective == "records" else 30)
         simulation.wait(behind_from + AFTER - 5 - simulation.now)
         self._require(self._get_quotas() == own, "nobody is slowed before `after` is over", self._get_quotas())
-        simulation.wait(125)
+        simulation.wait(10)
+        within = simulation.get_condition(self.group, "LagWithinObjective")
+        self._require(within.get("status") == "False", "a consumer that is behind is reported", within)
+        simulation.wait(115)
         is_slowed = causes != ("Disk",) and owner != "doesn't consent"
         floor = {"producer_byte_rate": _USER_FLOOR if has_own_floor else _GROUP_FLOOR} if is_slowed else {}
         check = "a producer is slowed to its floor exactly if its group and its owner allow that"
