@@ -30,7 +30,7 @@ from bench.replay.results import Results
 from tests.support.kafka import KafkaServer, start_cluster
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "replay.json"
-_BROKER: Final = {
+BROKER_CONFIG: Final = {
     "message.max.bytes": str(MAX_BATCH),
     "log.retention.check.interval.ms": "3600000",
     # What a contestant has copied is gone before the next one begins.
@@ -117,7 +117,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         results.load()
     with (
         tempfile.TemporaryDirectory() as folder,
-        start_cluster(Path(folder) / "kafka", config=_BROKER, jvm=JVM, tls=True) as kafka,
+        start_cluster(Path(folder) / "kafka", config=BROKER_CONFIG, jvm=JVM, tls=True) as kafka,
     ):
         tls = encrypted(kafka, Path(folder) / "user")
         for kind in inputs:

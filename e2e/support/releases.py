@@ -73,20 +73,21 @@ def release(commit: str) -> Release:
     with locked(f"release-{commit}"):
         if not (folder / ".whole").exists():
             shutil.rmtree(folder, ignore_errors=True)
-            _export(commit, folder)
+            unpack_release(commit, folder)
             # Operators tell releases apart by their versions, and images have them in their names.
             sources = folder / _VERSION
             sources.write_text(sources.read_text().replace(f'"{_REPORTED}"', f'"{version}"'))
-            _compile([folder / "operator" / "sluice" / source for source in _CODECS[commit]])
             (folder / ".whole").touch()
         run([sys.executable, "-m", "hack.images", *images], folder=folder, timeout=1800)
     return Release(folder, version)
 
 
-def _export(commit: str, folder: Path) -> None:
+def unpack_release(commit: str, folder: Path) -> None:
+    """Create a folder with the files of a release, and with the compiled library of its workers."""
     done = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True)
     folder.mkdir(parents=True)
     subprocess.run(["tar", "--extract", "--no-same-owner"], cwd=folder, input=done.stdout, check=True)
+    _compile([folder / "operator" / "sluice" / source for source in _CODECS[commit]])
 
 
 def _compile(sources: Sequence[Path]) -> None:
