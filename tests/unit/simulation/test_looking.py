@@ -44,3 +44,19 @@ def test_a_timeline_follows_a_leader_that_moves(request_number):
         simulation.traffic.write(name="orders", age="now", end=None)
         simulation.counts.draw_timeline(name="orders", meanwhile=("broker", request_number))
         assert [one.type for one in simulation.notices if one.source == "command"] in (["0"], ["3"])
+
+
+def test_a_list_has_the_groups_of_a_broker_that_comes_back_meanwhile():
+    with story("looking", 1) as simulation:
+        kafka = simulation.kafka
+        home = kafka.find_coordinator("of-orders")
+        kafka.stop_broker(home)
+        usual = kafka.before_request
+
+        def come_back(call):
+            usual(call)
+            if call.api == "ListGroups" and kafka.brokers[home].fenced:
+                kafka.start_broker(home)
+
+        kafka.before_request = come_back
+        assert "of-orders" in simulation.command("group", "list", "-n", "shop").stdout

@@ -94,12 +94,18 @@ class GroupAdmin(RequestChannel):
         """Types of the groups that we may see, by their ids."""
         types: dict[str, str] = {}
         brokers = await self.broker_ids()
-        answers = await asyncio.gather(*(self.read(ListGroupsRequest(), "groups", node=broker) for broker in brokers))
-        for response in answers:
-            check_error_code(response.error_code, "groups")
-            for group in response.groups:
-                # Older brokers tell the protocol's type alone: "consumer" for classic groups, too.
-                types[group.group_id] = (getattr(group, "group_type", "") or group.protocol_type or "classic").lower()
+        for _ in range(COORDINATOR_ATTEMPTS):
+            for response in await asyncio.gather(*(self.read(ListGroupsRequest(), "groups", node=n) for n in brokers)):
+                check_error_code(response.error_code, "groups")
+                for group in response.groups:
+                    # Older brokers tell the protocol's type alone: "consumer" for classic groups, too.
+                    type_ = getattr(group, "group_type", "") or group.protocol_type or "classic"
+                    types[group.group_id] = type_.lower()
+            # A broker that has come back meanwhile may have taken groups over, which no other one has listed.
+            await self.refresh_brokers()
+            asked, brokers = brokers, await self.broker_ids()
+            if brokers == asked:
+                break
         return types
 
     async def _newer_groups(self, coordinator: int) -> dict[str, GroupDescription]:
