@@ -4,6 +4,7 @@ from collections import defaultdict
 
 from tests.simulation.simulation import OPERATOR_PRINCIPAL
 from tests.simulation.subject import Subject, action, to_seconds
+from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.positions import GROUPS, KEEP, is_disk_full
 from tests.simulation.subjects.topics import ORDERS, to_topic_key
 
@@ -31,26 +32,29 @@ class ConsumedRecords(Subject):
         """The rules that were in the spec or in effect at the last check."""
 
     @action(
-        2.5,
+        2,
         always=True,
         name=GROUPS,
         ages=(("undated", "now"), ("undated", "now"), ("undated", "very late"), ("very late", "now"), ("very late",)),
-        fate=("consumed", "consumed", "left", "left on a full disk"),
+        fate=("consumed", "consumed", "left", "left on a full disk", "left on a full disk"),
     )
     def write_for_group(self, name, ages, fate):
         """Records of several ages arrive in a topic that keeps them for a group, and Sluice checks the topic."""
         simulation = self.simulation
         if not self._list_rules():
-            disk = "80%" if "disk" in fate else None
-            simulation.positions.keep_orders_for(name=name, extra="90d" if disk else "60d", disk=disk)
-        if "disk" in fate:
-            for broker in simulation.kafka.brokers.values():
-                broker.other_bytes = broker.disk_bytes * 9 // 10
+            simulation.positions.keep_orders_for(name=name, disk=None if fate == "left" else "80%")
         for age in ages:
             simulation.topics.write(ORDERS, 0, b"key", age)
-        if fate == "consumed":
+        if fate == "consumed" and not simulation.consumers.is_running(name):
             simulation.consumers.start(name=name, reset="earliest", then=6)
-        simulation.skip(120, looks=1)
+            simulation.consumers.stop(name=name, then=0)
+        elif "disk" in fate:
+            simulation.topics.write(ORDERS, 1, b"key", "very late")
+            for broker in simulation.kafka.brokers.values():
+                broker.other_bytes = broker.disk_bytes * 9 // 10
+        simulation.skip(to_seconds("8d" if "disk" in fate else "2m"), looks=1)
+        if simulation.faults.is_calm() and not any(acl.permission == "Deny" for acl in simulation.kafka.acls):
+            self._check_applied_rule()
 
     def check(self):
         journal, rules = self.simulation.kafka.journal, self._list_rules()
@@ -78,17 +82,28 @@ class ConsumedRecords(Subject):
                 simulation.violate("Sluice deletes only consumed records, unless a disk is full", f"{what}: {rules}")
 
     def check_calm(self):
+        self._check_applied_rule()
+
+    def _check_applied_rule(self):
         simulation = self.simulation
         if (rule := self._find_applied_rule()) is None:
             return
-        kept = simulation.kafka.topics[ORDERS].number("retention.ms") / 1000
+        if not (faults := self._list_faults(rule)):
+            return
+        since = simulation.now
+        simulation.wait(_TWO_CHECKS_SECONDS)
+        if simulation.faults.has_had_time(since) and simulation.is_ready(CLUSTER) and self._find_applied_rule() == rule:
+            for promise, details in sorted(faults & self._list_faults(rule)):
+                simulation.violate(promise, f"{details}, with {rule}: {simulation.get_condition(_TOPIC, _CONDITION)}")
+
+    def _list_faults(self, rule):
+        """The promises that Kafka's present state breaks, each with its details."""
+        deletes = "Sluice deletes old records that no group needs, or says why it can't"
+        faults = {(deletes, f"offset {offset} of partition {number}") for number, offset in self._list_overdue(rule)}
+        kept = self.simulation.kafka.topics[ORDERS].number("retention.ms") / 1000
         if kept != to_seconds(KEEP) + to_seconds(rule["atMost"]):
-            simulation.violate("Kafka keeps unconsumed records for keep plus atMost", f"{kept:.0f} s, with {rule}")
-        if overdue := self._list_overdue(rule):
-            simulation.wait(_TWO_CHECKS_SECONDS)
-            if left := overdue & self._list_overdue(rule):
-                details = f"{sorted(left)}: {simulation.get_condition(_TOPIC, _CONDITION)}"
-                simulation.violate("Sluice deletes old records that no group needs, or says why it can't", details)
+            faults.add(("Kafka keeps unconsumed records for keep plus atMost", f"{kept:.0f} s"))
+        return faults
 
     def _list_overdue(self, rule):
         """Partition and offset of the first records that should be gone, or that the condition should explain."""

@@ -91,8 +91,8 @@ class Positions(Subject):
         self.simulation.consumers.declare(SHIPPING, topics=[ORDERS])
 
     @action(1.5, name=GROUPS)
-    def keep_orders_for(self, name, extra="60d", disk=None):
-        rule = {"groups": [name], "atMost": extra} | ({"whileDiskBelow": disk} if disk else {})
+    def keep_orders_for(self, name, disk=None):
+        rule = {"groups": [name], "atMost": "60d"} | ({"whileDiskBelow": disk} if disk else {})
         retention = {"class": "week", "untilConsumedBy": rule}
         self.simulation.edit(to_topic_key(ORDERS), {"config": None, "retention": retention})
 

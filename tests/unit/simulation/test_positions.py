@@ -168,3 +168,10 @@ def test_consumed_records_without_a_timestamp_stay_and_dead_letters_without_one_
         letters = simulation.get_condition(to_group_key(INVOICES), "DeadLettersWithinLimit")
         assert letters["status"] == "Unknown"
         assert "have no timestamp" in letters["message"]
+
+
+def test_on_a_full_disk_old_records_go_unconsumed_except_behind_an_undated_one():
+    with story("positions", 1) as simulation:
+        ages = ("undated", "very late")
+        simulation.consumed_records.write_for_group(name=INVOICES, ages=ages, fate="left on a full disk")
+        assert [log.start for log in simulation.kafka.topics[ORDERS].partitions] == [0, 1]

@@ -26,8 +26,8 @@ def test_rewinds_and_start_positions_warn_of_deleted_and_undated_records_in_the_
         simulation.groups.start(start="10d")
         for words in (simulation.rewinds.words, simulation.groups.words):
             assert "but the beginning of events-2 is deleted" in words
-        simulation.rewinds.rewind(to="-1h")
-        simulation.groups.start(start="-1h")
+        simulation.rewinds.rewind(to="-1m")
+        simulation.groups.start(start="-1m")
         for words in (simulation.rewinds.words, simulation.groups.words):
             assert "in events-0, events-1, records have no timestamp" in words
 

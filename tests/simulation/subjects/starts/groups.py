@@ -44,7 +44,9 @@ class DeclaredGroups(Subject):
             if offset != (expected if is_listed else None):
                 simulation.violate(_START, f"{spec}: {log.name} has {offset}")
 
-    @action(1.5, policy=("Retain", "Delete", "Delete"), existed=(False, True), consents=(False, True))
+    @action(
+        2, always=True, policy=("Retain", *["Delete"] * 3), existed=(False, True, True), consents=(False, True, True)
+    )
     def delete(self, policy, existed, consents):
         simulation, name = self.simulation, self.simulation.records.name_new_group()
         # An operator that is killed in its first scan may not know afterwards whether the group existed.
@@ -72,14 +74,17 @@ class DeclaredGroups(Subject):
 
     @action(
         2.5,
-        by=("name", "time", "time"),
-        after=("30m", "3h"),
-        within=(None, "10m", "4h"),
-        is_deleted=(False, True),
-        on_expired=(None, "Fail", "Skip", "Skip"),
+        always=True,
+        by=("name", "name", "time", "time", "time"),
+        gap=(("30m", None), ("3h", None), ("30m", "10m"), ("3h", "4h"), ("3h", "4h")),
+        expiry=((False, None), (False, "Fail"), (True, None), (True, "Fail"), *[(True, "Skip")] * 3),
     )
-    def rewind_to_snapshot(self, by, after, within, is_deleted, on_expired):
-        """The goal is the first of two snapshots: by its name, or by a time ``after`` it."""
+    def rewind_to_snapshot(self, by, gap, expiry):
+        """The goal is the first of two snapshots: by its name, or by a later time.
+
+        ``gap`` has how much later, and ``within``. ``expiry`` has whether its records are deleted, and ``onExpired``.
+        """
+        (after, within), (is_deleted, on_expired) = gap, expiry
         simulation, records, place = self.simulation, self.simulation.records, PLACES[0]
         log, name = simulation.kafka.find_partition(*place), records.name_new_group()
         key, first = self._declare(name, {"startPosition": {"from": "Client"}}), log.end

@@ -19,7 +19,7 @@ _BATCHES = {
     "partly undated": [[_NOW, None], [None, _NOW]],
 }
 """The ages of records in seconds, batch by batch."""
-AGES = ("10m", "10m", "2h", "1d", "5d", "10d", "-1h")
+AGES = ("10m", "10m", "2h", "1d", "5d", "10d", "-1m", "-1m")
 """How long ago the times are at which groups start."""
 
 
