@@ -74,3 +74,19 @@ def test_each_warning_about_deleted_records_names_the_archive_that_has_them():
         [notice] = simulation.get_status(group)["notices"]
         for words in (notice["message"], *(attempt.words for attempt in attempts)):
             assert "is deleted. Archive kafka/main still has records from there" in words
+
+        acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
+        user = {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
+        simulation.apply("User", "shop", "on-call", user)
+        simulation.wait(65)
+        for command in (("search", "orders", "--key", "key a"), ("tail", "orders")):
+            notes = simulation.command("topic", *command, "--from", since, "-n", "shop").stderr
+            assert f"the range begins at {since}, but the beginning of partition 0 is deleted" in notes
+            assert "Archive kafka/main may still have records from there" in notes
+
+
+def test_a_search_by_time_says_that_it_leaves_undated_records_out():
+    with story("looking", 1) as simulation:
+        simulation.topics.produce(name="orders", age="undated", keys=True)
+        notes = simulation.command("topic", "search", "orders", "--key", "key 1", "--from", "1h", "-n", "shop").stderr
+        assert "in partitions 0, 1, records have no timestamp: a range by time leaves them out" in notes
