@@ -20,6 +20,7 @@ from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.cli.erasure import ErasureRequest, create_erasure
+from sluice.engine.erasure.steps import KEEP_READING
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit import AuditLog
 from sluice.kafka.errors import KafkaUnreachableError
@@ -95,7 +96,9 @@ async def reach(here: World, key: Key, phase: str, *topics: str) -> dict[str, An
 
     async def reached() -> dict[str, Any] | None:
         here.restart_reconcilers("Erasure")
-        answer = (await here.reconcile(key))[key]
+        # A search that waits for the topic's other erasures goes on in the same process, a moment later.
+        while (answer := (await here.reconcile(key))[key]) == KEEP_READING:
+            pass
         if isinstance(answer, Exception) and not isinstance(answer, (WaitingError, KafkaUnreachableError)):
             raise answer
         for name in topics:

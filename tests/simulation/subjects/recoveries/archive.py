@@ -37,7 +37,7 @@ _TIERS = ("gold", "tin")
 """Topics with these names and the label ``tier``. Kafka also has the topics ``notes`` and ``scratch``."""
 _NAMED = {"names": ["notes"], "prefixes": [PREFIX]}
 _SELECTIONS = {
-    "all": {"all": True},
+    "all": {"all": True, "names": ["notes"]},
     "labels": _NAMED | {"selector": {"matchLabels": {"tier": "gold"}}},
     "in": _NAMED | {"selector": {"matchExpressions": [{"key": "tier", "operator": "In", "values": ["gold"]}]}},
     "not in": _NAMED | {"selector": {"matchExpressions": [{"key": "tier", "operator": "NotIn", "values": ["tin"]}]}},
@@ -160,6 +160,15 @@ class CompanyArchive(Subject):
         is_sound = simulation.moves.wait_until(lambda: simulation.get_condition(ARCHIVE, "Verified"), 60)
         if is_early or not is_sound or simulation.get_condition(ARCHIVE, "Verified")["status"] != "True":
             simulation.violate("an archive is verified on its schedule", simulation.get_status(ARCHIVE))
+
+    @action(2, always=True, when=lambda archive: archive._uses_vault and not archive._lock)
+    def rotate_root_key(self):
+        """Only the operator's own credentials may delete the keyrings that the former key opens."""
+        simulation, objects = self.simulation, self._bucket.objects
+        former = [name for name in objects if name.startswith("keys/")]
+        simulation.annotate(ARCHIVE, {"sluice.dev/rotate": simulation.moves.make_name("rotation")})
+        if not simulation.moves.wait_until(lambda: objects.keys().isdisjoint(former), 60):
+            simulation.violate("a rotation deletes the former keyrings", sorted(objects.keys() & former))
 
     def expects(self, write):
         """The status follows the commits, and the writer gets new keys and credentials."""

@@ -134,7 +134,7 @@ class ClusterMoves(Subject):
         self._bring_back("another name", {})
         self._check_move(move, death)
 
-    @action(0.7, when=lambda moves: moves.count == 0 and moves.is_unused())
+    @action(2, always=True, when=lambda moves: moves.count == 0 and moves.is_unused())
     def begin_empty(self):
         """Nothing is restored. The Archive goes on with the new Kafka only after the consent."""
         simulation, former = self.simulation, self.simulation.kafka.cluster_id
