@@ -10,11 +10,11 @@ def test_moves_end_when_a_replaced_broker_returns_while_new_brokers_are_filled()
         simulation.changes.scale(by=3)
 
 
-def test_the_status_asks_for_a_rebalance_if_a_broker_was_removed_while_its_zone_was_away():
+def test_partitions_return_to_a_zone_though_one_of_its_brokers_was_removed_while_it_was_away():
     with story("production", 11) as simulation:
         simulation.outages.lose_zone(zone="c", time="3h", is_deleted=True)
         simulation.cluster.wait(time="2h")
         simulation.cluster.wait(time="15m")
         simulation.changes.scale(by=-1)
         simulation.cluster.wait(time="2h")
-        assert "kubectl sluice rebalance" in simulation.get_condition(CLUSTER, "PartitionsSpread")["message"]
+        assert simulation.get_condition(CLUSTER, "PartitionsSpread").get("status") != "False"

@@ -57,7 +57,7 @@ class PlacementBrokers:
         gone: staying brokers that have been away for too long: their replicas are created again.
         new: staying brokers that are to be filled with their share of replicas.
         returned: former placements of brokers that were gone, which they get back.
-        repair_racks: partitions that are on too few racks are to be moved, as in a rebalance.
+        repair_racks: all partitions that are on too few racks are to be moved, as in a rebalance.
     """
 
     staying: frozenset[int]
@@ -84,6 +84,12 @@ class PlacementBrokers:
         """The racks of the staying brokers that aren't gone, and their number; none if a broker has no rack."""
         racks = {id_: self.racks[id_] for id_ in self.staying - self.gone} if self.racks.keys() >= self.staying else {}
         return racks, len(set(racks.values()))
+
+    def find_arriving_racks(self) -> set[str]:
+        """The racks in which every broker is new or has returned. Partitions may have had to do without such a rack."""
+        racks, _ = self._known_racks
+        settled = {rack for broker, rack in racks.items() if broker not in self.new and broker not in self.returned}
+        return set(racks.values()) - settled
 
     def count_racks(self, replicas: Iterable[int]) -> int:
         """The number of racks that these replicas are on."""
@@ -172,6 +178,8 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
     begin |= repairs.begin
     left += repairs.left
     cramped += repairs.cramped
+    if repairs.left:  # a returned broker's transfer lasts until its rack has all the partitions that it should have
+        restored.clear()
 
     filled: frozenset[int] = frozenset()
     if brokers.new and not evacuates and not repairs.left:
@@ -194,12 +202,16 @@ def _plan_rack_repairs(
 ) -> ReplicaMoves:
     """Moves that bring partitions onto as many racks as possible, in addition to the ``planned`` ones.
 
-    Partitions that lack the most racks go first.
+    Partitions that lack the most racks go first. Without a rebalance, only those that lack an arriving rack are moved,
+    and only as far as that is possible now: nobody has asked to wait for it.
     """
-    if not brokers.repair_racks:
+    arriving = brokers.find_arriving_racks()
+    if not (brokers.repair_racks or arriving):
         return ReplicaMoves({})
     count_missing = cache(brokers.count_missing_racks)
     narrow = [part for part in partitions if count_missing(part.replicas) and part.name.topic != PROBE_TOPIC]
+    if not brokers.repair_racks:
+        narrow = [part for part in narrow if not arriving.issubset(map(brokers.rack, part.replicas))]
     begin: dict[TopicPartition, Placement] = {}
     cramped, unspread = [], []
     takers_by_racks: dict[frozenset[str], list[int]] = {}
@@ -214,12 +226,16 @@ def _plan_rack_repairs(
         if not takers or not partition.free:
             unspread.append(partition.name)
         elif not any(loads.room.fits(taker, partition.name) for taker in takers):
-            loads.room.note_lack(takers[0], partition.name)
+            if brokers.repair_racks:
+                loads.room.note_lack(takers[0], partition.name)
             cramped.append(partition.name)
         else:
             begin[partition.name] = loads.with_more_racks(partition)
             loads.move(partition, begin[partition.name])
-    return ReplicaMoves(begin, len(narrow) - len(cramped) - len(unspread), cramped=cramped, unspread=unspread)
+    left = len(narrow) - len(cramped) - len(unspread)
+    if not brokers.repair_racks:
+        return ReplicaMoves(begin, left)
+    return ReplicaMoves(begin, left, cramped=cramped, unspread=unspread)
 
 
 def _returning_replicas(

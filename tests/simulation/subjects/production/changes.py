@@ -34,7 +34,7 @@ class Changes(Subject):
         self._needed_by_all = 0
         self._phase, self._is_rollback_due = None, False
         self._last_start = 0
-        self.racks_came_later = self.has_removed_brokers = False
+        self.racks_came_later = False
 
     def prepare(self):
         cluster = self._cluster
@@ -89,7 +89,6 @@ class Changes(Subject):
     @action(2, by=(1, 1, 3, -1, -1, -3), when=_may_scale)
     def scale(self, by):
         self._cluster.layout.brokers.replicas += by
-        self.has_removed_brokers |= by < 0
         self._apply()
 
     @action(0.8, when=lambda changes: 0 < changes._cluster.layout.brokers.replicas <= 6)
@@ -97,7 +96,6 @@ class Changes(Subject):
         """As for another storage class: a pool is added, and the former one removed."""
         self._count += 1
         self._cluster.layout.brokers.name = f"brokers{self._count}"
-        self.has_removed_brokers = True
         self._apply()
 
     @action(0.4, when=lambda changes: changes._cluster.layout.groups[0].name == "controllers")

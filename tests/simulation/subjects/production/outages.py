@@ -13,7 +13,6 @@ from tests.simulation.subjects.production.pod_status import State
 PATIENCE = range(0, 40, 2)
 """A reconciliation makes about thirty requests."""
 _RECOVERIES = ("5m", "25m", "25m", "110m", "4h")
-_REPLACE_AFTER = 3600
 _GRACE_SECONDS = 420
 """The manual's five minutes after which an absent node without replicas blocks nothing, and two reconciliations."""
 
@@ -56,8 +55,6 @@ class Outages(Subject):
         """By node: the number of the latest reconciliation that had begun when the node failed, or was evicted."""
         self._evicted = set()
         self._blocked_since = None
-        self.had_long_fault = False
-        """Whether a fault may have lasted until brokers were replaced."""
 
     def prepare(self):
         cluster = self._cluster
@@ -181,7 +178,6 @@ class Outages(Subject):
             del self._ends[end]
             end()
 
-        self.had_long_fault |= to_seconds(time) > _REPLACE_AFTER
         self._ends[end] = self._cluster.later(to_seconds(time), call)
 
     def heal(self):

@@ -54,16 +54,10 @@ class Replicas(Subject):
         """It comes last: all faults have ended."""
         self._cluster.settle()
         self._cluster.require_settled()
-        if self.simulation.changes.racks_came_later or self._is_rebalance_advised():
+        if self.simulation.changes.racks_came_later:
             self.rebalance()
             self._cluster.settle()
         self.simulation.skip(_FORECAST_SECONDS, looks=1)
-
-    def _is_rebalance_advised(self):
-        """The manual's one other case: brokers were removed while their zone was away, and the status says so."""
-        simulation = self.simulation
-        is_told = simulation.get_condition(CLUSTER, "PartitionsSpread").get("status") == "False"
-        return is_told and simulation.changes.has_removed_brokers and simulation.outages.had_long_fault
 
     def _create(self, name):
         partitions, replicas, config = _TOPICS[name]

@@ -69,6 +69,35 @@ def test_a_new_broker_first_takes_replicas_that_gain_a_rack():
     assert moves.begin.keys() <= {one.name for one in found[6:]}
 
 
+def test_the_only_broker_of_a_rack_gets_every_partition_that_lacks_the_rack_and_not_just_its_share():
+    found = partitions(*[(0, 1, 2)] * 6, *[(0, 2, 3)] * 6)
+    moves = plan_moves(found, brokers(5, racks="aaccb", new=frozenset({4})), MANY)
+    assert [brokers(5, racks="aaccb").count_racks(replicas) for replicas in moves.begin.values()] == [3] * 12
+    assert not moves.filled
+
+
+def test_a_broker_that_returns_to_an_empty_rack_also_gets_the_partitions_of_a_removed_neighbour():
+    found = partitions((0, 1, 2), (0, 1, 2))
+    among = brokers(4, racks="aacb", returned={3: {found[0].name: (0, 3, 2)}})
+    moves = plan_moves(found, among, MANY)
+    assert [among.count_racks(replicas) for replicas in moves.begin.values()] == [3, 3]
+    found = [one._replace(replicas=moves.begin[one.name]) for one in found]
+    assert plan_moves(found, among, MANY).restored == {3}
+
+
+def test_a_new_broker_beside_others_of_its_rack_gets_only_its_share():
+    moves = plan_moves(partitions(*[(0, 1, 2)] * 20), brokers(5, racks="aacbb", new=frozenset({4})), MANY)
+    assert len(moves.begin) == 12
+    assert all(3 not in replicas for replicas in moves.begin.values())
+
+
+def test_the_first_broker_of_a_rack_is_filled_though_its_disk_has_no_room_for_all_that_lack_the_rack():
+    found = partitions((0, 1, 2))
+    disks = DiskSizes({0: 500, 1: 500, 2: 500, 3: 50}, dict.fromkeys(range(4), 1000), {found[0].name: 100}, 85)
+    moves = plan_moves(found, brokers(4, racks="aabc", disks=disks, new=frozenset({3})), MANY)
+    assert (moves.begin, moves.cramped, moves.filled) == ({}, [], {3})
+
+
 def test_filling_a_broker_never_puts_three_of_four_replicas_into_one_rack():
     among = brokers(5, racks="aabba", new=frozenset({4}))
     moves = plan_moves(partitions(*[(0, 1, 2, 3)] * 12), among, MANY)
