@@ -85,7 +85,9 @@ def _has_caused(obstacle: Obstacle, member: UpgradeNode, around: Surroundings) -
         return False
     shared = {other.obstacle for other in around.unchanged}
     if obstacle is Obstacle.PLACEMENT:
-        # Other upgraded nodes prove nothing here: they may have taken the last room for larger pods.
+        # Other upgraded nodes that run prove nothing here: they may have taken the last room for larger pods. But one
+        # that has run and has no place now shows that machines have gone.
+        shared |= {other.obstacle for other in around.members if other.node.id in around.started}
         return member.worked and shared.isdisjoint({Obstacle.PLACEMENT, Obstacle.POD})
     is_proven = any(other.pool == member.pool and other.node.id in around.started for other in around.members)
     return not is_proven and obstacle not in shared

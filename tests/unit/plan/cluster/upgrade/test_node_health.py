@@ -250,6 +250,15 @@ def test_larger_pods_are_not_why_a_zone_is_lost() -> None:
     assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
 
 
+def test_larger_pods_are_not_why_a_zone_is_lost_in_which_every_other_node_is_upgraded() -> None:
+    fleet = Fleet(["cb"] * 5, possible=frozenset({Obstacle.PLACEMENT}))
+    while len(fleet.order) < 2:
+        fleet.look()
+    for node in fleet.order:
+        fleet.nodes[node].trouble = "no machine has room"
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
 def test_an_image_that_another_node_runs_is_not_at_fault_when_the_registry_fails() -> None:
     fleet = Fleet(["cb"] * 3)
     while len(fleet.order) < 2:
