@@ -6,78 +6,55 @@ The exit code is 1 if a figure misses what is wanted.
 from __future__ import annotations
 
 import argparse
-import hashlib
 import json
-import os
-import subprocess
-import sys
-import time
-from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from bench.common import keep_part
-from bench.simulation import scale
+from bench.simulation import histories, scale
+from bench.simulation.histories import ROOT
+from bench.simulation.known_defects import SYMPTOMS
+from bench.simulation.rediscovery import rediscover
+from tests.simulation.coverage.fields import list_fields
+from tests.simulation.coverage.pairs import list_pairs
 
-ROOT: Final = Path(__file__).parents[2]
 RESULTS: Final = ROOT / "bench" / "results" / "simulation.json"
-AT_LEAST: Final = {"histories": 10_000, "findings_rediscovered": 25}
+AT_LEAST: Final = {
+    "histories": 10_000,
+    "histories_since_last_find": 3000,
+    "fields_drawn": 0.8,
+    "feature_pairs_met": 0.9,
+    "findings_rediscovered": 25,
+    "second_findings_rediscovered": 8,
+}
 AT_MOST: Final = {"violations": 0, "plan_10000_stall_ms": 500, "history_10000_extra_mb": 50}
-_SEEDS_PER_PROCESS: Final = 90
+_SERIES: Final = histories.HistorySeries(2_000_001, 120, ("--blind-spots",))
 
 Part = tuple[dict[str, float], object]
 
 
-def _hash_sources() -> str:
-    """A digest of the package and the simulation."""
-    paths = sorted(path for folder in ("operator", "tests/simulation") for path in (ROOT / folder).rglob("*.py"))
-    return hashlib.sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()[:16]
-
-
-def _run_histories(seeds: Sequence[int], end: float = float("inf")) -> Any:
-    """The counts and violations of these seeds; None if the time for beginning is over."""
-    if time.monotonic() > end:
-        return None
-    command = [sys.executable, "-m", "tests.simulation", "--json", "--seed", *map(str, seeds)]
-    environment = os.environ | {"PYTHONHASHSEED": "0"}  # or else it starts a second time
-    ended = subprocess.run(command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, check=False)
-    if not ended.stdout:
-        raise SystemExit(f"the simulation failed with one of the seeds {seeds[0]} to {seeds[-1]}")
-    return json.loads(ended.stdout.splitlines()[-1])
-
-
-def _note_violations(total: dict[str, Any], result: Any) -> None:
-    for check, failed in result["violations"].items():
-        total["violations"].setdefault(check, []).extend(failed)
-        total["ever_failed"] = sorted({*total["ever_failed"], *(int(one.partition(":")[2]) for one in failed)})
-        print(f"{check}: {' '.join(failed)}", flush=True)
-
-
 def _measure_histories(options: argparse.Namespace) -> Part:
-    """Go on behind the seeds of earlier runs. If the sources have changed, repeat each seed that ever failed.
+    total = _SERIES.read_total(options)
+    for _ in _SERIES.extend(total, options):
+        keep_part(options.output, histories.PART, _list_figures(total), total)
+    return _list_figures(total), total
 
-    ``violations`` so counts what fails on these sources. Seeds before ``first_seed_of_sources`` that never failed were
-    drawn on earlier sources only.
-    """
-    stored = json.loads(options.output.read_text()) if options.output.exists() and not options.anew else {}
-    total = stored.get("histories", {}).get("measured", {"last_seed": 0, "cpu_seconds": 0, "ever_failed": []})
-    seeds = range(total["last_seed"] + 1, total["last_seed"] + 1 + options.histories)
-    pieces = [seeds[start : start + _SEEDS_PER_PROCESS] for start in range(0, len(seeds), _SEEDS_PER_PROCESS)]
-    end = time.monotonic() + 60 * options.minutes
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        repeated = None
-        if total.get("sources") != _hash_sources():
-            total |= {"sources": _hash_sources(), "first_seed_of_sources": seeds.start, "violations": {}}
-            repeated = pool.submit(_run_histories, total["ever_failed"]) if total["ever_failed"] else None
-        results = pool.map(_run_histories, pieces, [end] * len(pieces))
-        if repeated:
-            _note_violations(total, repeated.result())
-        for result in filter(None, results):
-            total["last_seed"] += result["histories"]
-            total["cpu_seconds"] += round(result["cpu_seconds"])
-            _note_violations(total, result)
-    return {"histories": total["last_seed"], "violations": sum(map(len, total["violations"].values()))}, total
+
+def _list_figures(total: Mapping[str, Any]) -> dict[str, float]:
+    pairs = list_pairs()
+    return {
+        "histories": total["histories"],
+        "histories_since_last_find": histories.count_since_last_find(total),
+        "violations": histories.count_violations(total),
+        "feature_pairs_met": round(1 - len(total.get("pairs_never_met", pairs)) / len(pairs), 3),
+    }
+
+
+def _measure_fields(_: argparse.Namespace) -> Part:
+    """Show again for each field that a check depends on it. This rewrites ``drawn.tsv``."""
+    undrawn, fields = histories.run_module("tests.simulation.coverage", ["--verify"]), len(list_fields())
+    return {"fields_drawn": round(1 - len(undrawn) / fields, 3)}, {"fields": fields, "not_drawn": undrawn}
 
 
 def _count_rediscovered(_: argparse.Namespace) -> Part:
@@ -88,22 +65,31 @@ def _count_rediscovered(_: argparse.Namespace) -> Part:
     return {"findings_rediscovered": len(seeds)}, {"package": "ebd9779a", "seeds": dict(sorted(seeds.items()))}
 
 
+def _search_former_release(_: argparse.Namespace) -> Part:
+    found = rediscover(SYMPTOMS)
+    return {"second_findings_rediscovered": len(found["defects"])}, found
+
+
 def _measure_scale(_: argparse.Namespace) -> Part:
     figures = scale.measure()
     return figures, figures
 
 
-PARTS: Final = {"scale": _measure_scale, "rediscovered": _count_rediscovered, "histories": _measure_histories}
+PARTS: Final = {
+    "scale": _measure_scale,
+    "rediscovered": _count_rediscovered,
+    "former-release": _search_former_release,
+    "fields": _measure_fields,
+    histories.PART: _measure_histories,
+}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Measure the parts; the file keeps what it has of the others."""
     parser = argparse.ArgumentParser(prog="python -m bench.simulation", description=__doc__)
     parser.add_argument("--only", action="append", choices=PARTS, help="this part; can be given several times")
-    parser.add_argument("--histories", type=int, default=AT_LEAST["histories"], help="how many to add in this run")
-    parser.add_argument("--minutes", type=float, default=float("inf"), help="begin no more histories after this time")
-    parser.add_argument("--anew", action="store_true", help="forget the histories of earlier runs")
     parser.add_argument("--output", type=Path, default=RESULTS)
+    histories.add_arguments(parser.add_argument_group(histories.PART), int(AT_LEAST["histories"]))
     options = parser.parse_args(arguments)
     missed = False
     for part in options.only or PARTS:

@@ -7,6 +7,7 @@ import time
 from collections import defaultdict
 
 from tests.simulation.clock import BEGINNING
+from tests.simulation.coverage.blind_spots import BlindSpots
 from tests.simulation.history import ACTS, draw, shrink
 from tests.simulation.launch import prepare_process
 from tests.simulation.themes import THEMES, TURNS
@@ -25,6 +26,7 @@ def parse_arguments():
     parser.add_argument("--stories", type=int, default=1, help="how many to print for each promise")
     parser.add_argument("--log", action="store_true", help="print what users could read, too")
     parser.add_argument("--json", action="store_true", help="print only the counts and seeds")
+    parser.add_argument("--blind-spots", action="store_true", help="also print what none of the histories has drawn")
     return parser.parse_args()
 
 
@@ -37,10 +39,12 @@ def main():
     options, begun = parse_arguments(), time.monotonic()
     themes = options.theme or TURNS
     failures, count = defaultdict(list), 0
+    blind_spots, recorders = BlindSpots(), BlindSpots.RECORDERS if options.blind_spots else ()
     for seed in (first + step for first in options.seed for step in range(options.histories)):
         if time.monotonic() - begun >= options.seconds:
             break
-        history = draw(themes[seed % len(themes)], seed, options.acts)
+        history = draw(themes[seed % len(themes)], seed, options.acts, recorders)
+        blind_spots.remove_seen(history)
         count += 1
         if history.violation is None:
             if options.log and options.histories == 1:
@@ -54,7 +58,8 @@ def main():
             print(*history.write_story(), f"# {history.violation}\n", sep="\n", flush=True)
             if options.log:
                 print_notices(history)
-    print(json.dumps({"histories": count, "cpu_seconds": round(time.process_time(), 1), "violations": failures}))
+    result = {"histories": count, "cpu_seconds": round(time.process_time(), 1), "violations": failures}
+    print(json.dumps(result | blind_spots.report() if options.blind_spots else result))
     return 1 if failures else 0
 
 

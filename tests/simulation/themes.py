@@ -96,8 +96,10 @@ LENGTHS = {
     "production": 8,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
-TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
-"""A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.
+_SHARES = {"shared": 7, "archives": 1, "disasters": 1, "keys": 1, "production": 0}
+"""The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
 The theme ``production`` has a benchmark and seeds of its own.
 """
+TURNS = tuple(theme for theme in THEMES for _ in range(_SHARES.get(theme, 3)))
+"""A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors up to 7."""

@@ -5,11 +5,18 @@ the chosen fields is still without both.
 """
 
 import argparse
+import json
 import sys
 
 from tests.simulation.coverage.fields import FieldRecorder, list_enum_values, list_fields, matches
 from tests.simulation.coverage.undrawn import UNDRAWN
-from tests.simulation.coverage.witnesses import find_witness, group_by_field, read_witnesses, write_witnesses
+from tests.simulation.coverage.witnesses import (
+    find_witness,
+    group_by_field,
+    read_witnesses,
+    renew_witness,
+    write_witnesses,
+)
 from tests.simulation.history import draw
 from tests.simulation.launch import prepare_process
 from tests.simulation.themes import THEMES
@@ -23,6 +30,7 @@ def parse_arguments():
     parser.add_argument("--histories", type=int, default=10, help="how many to draw, to see which fields each sets")
     parser.add_argument("--tries", type=int, default=3, help="how many of them to repeat with each field misread")
     parser.add_argument("--again", action="store_true", help="also search for fields that have a history already")
+    parser.add_argument("--verify", action="store_true", help="try the listed histories again, and replace stale ones")
     return parser.parse_args()
 
 
@@ -44,6 +52,18 @@ def search(fields, options):
     print("Enum values that none of these histories has set:", *unset)
 
 
+def verify(fields):
+    """Prints, as JSON, the fields that have no history afterwards."""
+    witnesses = read_witnesses()
+    for field in filter(witnesses.get, fields):
+        if renewed := renew_witness(field, former := witnesses.pop(field)):
+            witnesses[field] = renewed
+        else:
+            print(f"{field}: no check of the theme {former.theme} notices any more", file=sys.stderr, flush=True)
+        write_witnesses(witnesses)
+    print(json.dumps([field for field in fields if field not in witnesses]))
+
+
 def list_open_fields(fields):
     settled = read_witnesses().keys() | UNDRAWN.keys()
     return [field for field in fields if field not in settled]
@@ -52,6 +72,9 @@ def list_open_fields(fields):
 def main():
     options = parse_arguments()
     fields = [field for field in list_fields() if matches(field, options.field)]
+    if options.verify:
+        verify(fields)
+        return 1 if list_open_fields(fields) else 0
     if options.theme:
         search(fields if options.again else list_open_fields(fields), options)
     left = list_open_fields(fields)

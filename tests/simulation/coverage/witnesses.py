@@ -1,13 +1,18 @@
 """For each field, a history in which a check depends on it: the search for one, and the file that lists them."""
 
 from collections import defaultdict
+from functools import cache
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.simulation.coverage.fields import list_fields
+from tests.simulation.coverage.fields import FieldRecorder, list_fields
 from tests.simulation.coverage.misreading import find_dependent_check
+from tests.simulation.history import draw
 
 _FILE = Path(__file__).with_name("drawn.tsv")
+_MOST_SEEDS, _MOST_TRIES = 60, 12
+"""To replace a witness, so many histories of its theme are drawn, and so many that set the field are repeated."""
 
 
 class Witness(NamedTuple):
@@ -34,6 +39,18 @@ def find_witness(field, histories):
         if check := find_dependent_check(field, theme, seed):
             return Witness(theme, seed, check)
     return None
+
+
+def renew_witness(field, witness):
+    """This witness if its history still notices, or else another of its theme; None if there is none."""
+    seeds = dict.fromkeys([witness.seed, *range(1, _MOST_SEEDS + 1)])
+    setting = ((witness.theme, seed) for seed in seeds if field in _list_set_fields(witness.theme, seed))
+    return find_witness(field, islice(setting, _MOST_TRIES))
+
+
+@cache
+def _list_set_fields(theme, seed):
+    return group_by_field([draw(theme, seed, recorders=[FieldRecorder])]).keys()
 
 
 def group_by_field(histories):
