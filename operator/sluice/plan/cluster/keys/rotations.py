@@ -84,8 +84,10 @@ class KeyPolicy:
 
         A maintenance window delays that by at most half of the rest, and a listeners' CA leaves time for the overlap.
         """
-        if subject in (Subject.CA, Subject.CLIENTS_CA) and self.configured_lifetime(subject) is None:
-            return None  # clients may have pinned it
+        # Clients may have pinned a CA of ten years. One that was created under a former lifetime must not just expire.
+        is_lasting = self.configured_lifetime(subject) is None and life.ends - life.since >= AUTHORITY_LIFETIME
+        if subject in (Subject.CA, Subject.CLIENTS_CA) and is_lasting:
+            return None
         due = life.since + min(self.lifetime(subject), life.ends - life.since) * 2 / 3
         if not self.windows or (window := maintenance_permission(self.windows, None, None, max(due, now))).open:
             return due

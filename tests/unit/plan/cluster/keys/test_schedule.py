@@ -21,8 +21,14 @@ def test_a_shorter_lifetime_applies_to_the_present_certificate_and_a_longer_one_
 
 
 def test_cas_that_clients_depend_on_are_replaced_only_if_the_spec_says_so() -> None:
-    replaced = {one for one in Subject if KeyPolicy(ClusterKeys()).renew_at(one, CertificateLife(NOW, NOW + DAY), NOW)}
+    ten_years = CertificateLife(NOW, NOW + 3653 * DAY)
+    replaced = {one for one in Subject if KeyPolicy(ClusterKeys()).renew_at(one, ten_years, NOW)}
     assert replaced == {Subject.CERTIFICATES, Subject.QUORUM_CA}
+
+
+def test_a_ca_of_a_former_lifetime_is_replaced_before_it_expires() -> None:
+    month = CertificateLife(NOW, NOW + 30 * DAY)
+    assert {KeyPolicy(ClusterKeys()).renew_at(one, month, NOW) for one in Subject} == {NOW + 20 * DAY}
 
 
 def test_a_renewal_waits_for_a_window_but_not_until_the_certificate_expires() -> None:
