@@ -19,7 +19,7 @@ from sluice.api.company_pki import CertificateSource, IssuerReference, ListenerC
 from sluice.api.duration import milliseconds
 from sluice.api.keys import ClusterKeys
 from sluice.api.objects import Cluster
-from sluice.engine.cluster.advertised_hosts import host_of, hosts_in_use
+from sluice.engine.cluster.advertised_hosts import host_of, hosts_in_use, listeners_in_use
 from sluice.engine.cluster.keys import client_trust
 from sluice.engine.cluster.keys.authority import (
     COPIED,
@@ -481,8 +481,10 @@ class ListenerCertificates:
         if listener.taken is None:
             return None
         pem = listener.taken.root.pem
+        # A backup may lack the status, so a certificate that brokers present counts too.
+        is_presented = listener.current is not None and listener.name in listeners_in_use(self._objects)
         clients = ListenerClients(
-            exists=any(served.name == listener.name for served in self._cluster.status.listeners),
+            exists=is_presented or any(served.name == listener.name for served in self._cluster.status.listeners),
             published=pem in roots and pem in client_trust.published_certificates(self._objects),
             since=roots.get(pem, TrustedRoot()).since,
             lacking=lacking.get(pem, SecretsWithoutCa()).awaited,
