@@ -7,6 +7,7 @@ from tests.simulation.subjects.consumed_records import ConsumedRecords
 from tests.simulation.subjects.consumers import Consumers
 from tests.simulation.subjects.contracts import CONTRACTS
 from tests.simulation.subjects.copying import Copying
+from tests.simulation.subjects.endpoints import ENDPOINTS
 from tests.simulation.subjects.erasures import Erasures
 from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.formats import FORMATS
@@ -69,6 +70,7 @@ THEMES = {
     "access": ACCESS,
     "users": (ExternalCluster, ServiceFaults, GitOps, Users, OwnPasswords),
     "keys": (OwnCluster, Faults, GitOps, Users, OwnPasswords, Authorities),
+    "endpoints": ENDPOINTS,
     "pods": (ExternalCluster, Faults, ReplayWorkers, WorkerPods, Copies),
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": ARCHIVING,
@@ -85,6 +87,7 @@ LENGTHS = {
     "access": 3,
     "policies": 4,
     "recoveries": 5,
+    "endpoints": 2,
     "starts": 20,
     "copying": 4,
     "letters": 3,

@@ -69,6 +69,7 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 
 - ``before_request(call)`` and ``after_write(call)`` get a `Call`: api, principal, writes, request, changes. An OSError
   that they raise is a lost connection; any other exception reaches the client's caller. ``latency()`` gives seconds.
+- ``check_client(settings, where)`` runs before each login, and raises the client's error if the listener refuses it.
 - ``after_change(change)`` gets each entry of the journal as it is made.
 - ``unreachable``; ``offline``: a set of (topic, partition) without a leader; ``refuses``: error names by API, such as
   ``{"DeleteRecords": "POLICY_VIOLATION"}``; ``throttles``: True, or how many more Fetches get no partitions and

@@ -103,6 +103,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
         self.client_host = "127.0.0.1"
         self.map_login = lambda name: name
         self.trusts = lambda certificate_pem: True
+        self.check_client = lambda settings, where: None
 
         self.before_request = None
         self.after_write = None

@@ -135,6 +135,7 @@ def _run_as_future(call):
 def _authenticate(kafka, read_settings, where):
     """The principal, and the time at which the session ends."""
     settings = read_settings()
+    kafka.check_client(settings, where)
     if settings.sasl_mechanism != "OAUTHBEARER":
         return _find_principal(kafka, settings, where), math.inf
     settings.require_valid_token()
