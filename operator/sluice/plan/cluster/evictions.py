@@ -66,7 +66,8 @@ def plan_budget(
     if kafka is None:
         kept = NO_EVICTIONS if busy else tighten_budget(before, nodes)
         waited_for = any(node.health is not NodeHealth.READY for node in nodes) and not kept.is_open
-        return EvictionBudget(unprotected=_ids(broken)) if waited_for else kept
+        spare_nodes = (node for node in broken if not _may_await_quorum(node, nodes))
+        return EvictionBudget(unprotected=_ids(spare_nodes)) if waited_for else kept
     # Kubernetes would count an unready pod against an open budget, so an idle node has to be left out as well.
     idle = [node for node in nodes if node.idle and node.health is not NodeHealth.READY]
     unused = _ids([*idle, *(node for node in broken if not kafka.counts_on(node.id))])
@@ -92,6 +93,13 @@ def _is_broken(node: NodeState) -> bool:
     if node.health is NodeHealth.READY or node.recovering:
         return False
     return node.health is NodeHealth.STUCK or node.overdue
+
+
+def _may_await_quorum(node: NodeState, nodes: Sequence[NodeState]) -> bool:
+    """Whether a running controller may be unready only because others are missing, which will need its vote."""
+    controllers = [other for other in nodes if other.controller]
+    has_majority = sum(other.health is NodeHealth.READY for other in controllers) > len(controllers) // 2
+    return node.controller and node.health is not NodeHealth.STUCK and not has_majority
 
 
 def _ids(nodes: Iterable[NodeState]) -> frozenset[int]:

@@ -64,6 +64,13 @@ def test_an_unready_node_that_votes_may_be_evicted_only_if_the_quorum_can_spare_
     assert plan_budget(NO_EVICTIONS, nodes, kafka(brokers=2, seen=quorum(behind=behind))) == budget
 
 
+def test_without_a_quorum_the_last_running_controller_may_not_be_evicted() -> None:
+    waiting = replace(node(0, stale=False, health=NodeHealth.STARTING), overdue=True)
+    without_machine = [node(id_, stale=False, health=NodeHealth.STUCK) for id_ in (1, 2)]
+    assert plan_budget(NO_EVICTIONS, [waiting, *without_machine], None).unprotected == {1, 2}
+    assert plan_budget(NO_EVICTIONS, [waiting, *NODES[1:]], None) == only(0)
+
+
 def test_an_idle_broker_is_left_out_of_an_open_budget_until_it_is_back() -> None:
     """Kubernetes would count its pod as the one that may be unavailable."""
     budget = plan_budget(NO_EVICTIONS, [*NODES, away(3)], kafka(partition(PROBE_TOPIC, {1, 2, 3}, {1, 2})))
