@@ -293,7 +293,7 @@ SKIPS: Final = {
     ),
     "in a shallow clone": (
         "tests/unit/api/test_released_imports.py",
-        "tests/unit/bench/test_production_histories.py",
+        "tests/unit/bench/test_histories_of_benchmarks.py",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(

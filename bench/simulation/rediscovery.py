@@ -21,7 +21,7 @@ from tests.simulation.history import draw
 from tests.simulation.launch import prepare_process
 from tests.simulation.simulation import Simulation
 
-_FORMER_RELEASE: Final = "a59a791f"
+FORMER_RELEASE: Final = "a59a791f"
 _CODEC: Final = "operator/sluice/kafka/records/libcodec.so"
 _MOST_HISTORIES: Final = 100
 """Of each theme."""
@@ -37,12 +37,12 @@ class Symptom(NamedTuple):
 def rediscover(symptoms: Mapping[str, Symptom]) -> dict[str, Any]:
     """The release's commit, and the first history that shows each of these defects in it."""
     with tempfile.TemporaryDirectory() as folder:
-        command = ["git", "archive", _FORMER_RELEASE, "operator", "crds", "helm"]
+        command = ["git", "archive", FORMER_RELEASE, "operator", "crds", "helm"]
         archive = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "--extract", "--no-same-owner", "-C", folder], input=archive, check=True)
         shutil.copy(ROOT / _CODEC, Path(folder, _CODEC))  # today's codec has all functions of that release's
         defects = run_module("bench.simulation.rediscovery", [json.dumps(symptoms)], PYTHONPATH=f"{folder}/operator")
-    return {"package": _FORMER_RELEASE, "defects": defects}
+    return {"package": FORMER_RELEASE, "defects": defects}
 
 
 def _list_broken_promises(theme: str, seed: int) -> list[str]:

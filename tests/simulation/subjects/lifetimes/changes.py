@@ -2,9 +2,8 @@
 
 import re
 
-from sluice.api.objects import Key
 from tests.simulation.subject import Subject, action
-from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from tests.simulation.subjects.cluster import CLUSTER_REF
 from tests.simulation.subjects.lifetimes.life import DAY, DEATHS, HOUR, TopicLife
 
 _CONSENT = "a change takes effect exactly if it has the consent that it needs"
@@ -81,7 +80,7 @@ class TopicChanges(Subject):
         life.write()
         last_day, reason = simulation.now + days * DAY, f"case of {days} days"
         spec = {"topics": [life.name], "reason": reason, "until": simulation.write_date(last_day)[:10]}
-        simulation.apply(*Key("RetentionHold", CLUSTER.namespace, life.key.name), spec | {"clusterRef": CLUSTER_REF})
+        simulation.apply("RetentionHold", "billing", life.key.name, spec | {"clusterRef": CLUSTER_REF})
         life.settle()
         life.skip((last_day // DAY + 1) * DAY - HOUR - simulation.now)
         life.require(life.list_ages(), "a hold keeps all records to the end of its last day")

@@ -168,6 +168,7 @@ class TestObjects:
             "FactsLost",
             "StartNotSet",
             "InexactStart",
+            "LoginEnding",
             "NoOffset",
             "TopicsNotListed",
             "NotRecorded",
