@@ -235,14 +235,15 @@ class DeclaredDelivery(Subject):
         """A group that has read all goes back to the beginning."""
         simulation, partitions = self.simulation, self.simulation.kafka.topics[PAYMENTS.name].partitions
         simulation.edit(PAYMENTS, {"delivery": "AtMostOnce"})
-        simulation.kafka.commit(_GROUP, {one.place: one.end for one in partitions})
+        ends = {one.place: one.end for one in partitions}
+        simulation.kafka.commit(_GROUP, ends)
         spec = {"mode": "Rewind", "rewind": {"group": _GROUP, "to": {"at": "Earliest"}}}
         self._rewind = simulation.workers.create(
             "back", spec | ({"allowRepeatsIn": [PAYMENTS.name]} if consent else {})
         )
         simulation.wait(3)
         offsets = simulation.kafka.groups[_GROUP].offsets
-        if not consent and any(offsets[one.place] < one.end for one in partitions):
+        if not consent and any(offsets[place] < end for place, end in ends.items()):
             simulation.violate("a Rewind in an AtMostOnce topic needs a consent", offsets)
 
     def check(self):
