@@ -85,11 +85,11 @@ class PlacementBrokers:
         racks = {id_: self.racks[id_] for id_ in self.staying - self.gone} if self.racks.keys() >= self.staying else {}
         return racks, len(set(racks.values()))
 
-    def find_arriving_racks(self) -> set[str]:
-        """The racks in which every broker is new or has returned. Partitions may have had to do without such a rack."""
+    def has_arriving_rack(self) -> bool:
+        """Whether every broker of some rack is new or has returned. Partitions may have had to do without that rack."""
         racks, _ = self._known_racks
         settled = {rack for broker, rack in racks.items() if broker not in self.new and broker not in self.returned}
-        return set(racks.values()) - settled
+        return not settled.issuperset(racks.values())
 
     def count_racks(self, replicas: Iterable[int]) -> int:
         """The number of racks that these replicas are on."""
@@ -178,7 +178,7 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
     begin |= repairs.begin
     left += repairs.left
     cramped += repairs.cramped
-    if repairs.left:  # a returned broker's transfer lasts until its rack has all the partitions that it should have
+    if repairs.left or (evacuates and brokers.has_arriving_rack()):  # the repairs would end with the transfer
         restored.clear()
 
     filled: frozenset[int] = frozenset()
@@ -202,16 +202,13 @@ def _plan_rack_repairs(
 ) -> ReplicaMoves:
     """Moves that bring partitions onto as many racks as possible, in addition to the ``planned`` ones.
 
-    Partitions that lack the most racks go first. Without a rebalance, only those that lack an arriving rack are moved,
-    and only as far as that is possible now: nobody has asked to wait for it.
+    Partitions that lack the most racks go first. A rack that arrives causes these moves too, but only those that are
+    possible now: unlike in a rebalance, nobody has asked to wait for the others.
     """
-    arriving = brokers.find_arriving_racks()
-    if not (brokers.repair_racks or arriving):
+    if not (brokers.repair_racks or brokers.has_arriving_rack()):
         return ReplicaMoves({})
     count_missing = cache(brokers.count_missing_racks)
     narrow = [part for part in partitions if count_missing(part.replicas) and part.name.topic != PROBE_TOPIC]
-    if not brokers.repair_racks:
-        narrow = [part for part in narrow if not arriving.issubset(map(brokers.rack, part.replicas))]
     begin: dict[TopicPartition, Placement] = {}
     cramped, unspread = [], []
     takers_by_racks: dict[frozenset[str], list[int]] = {}

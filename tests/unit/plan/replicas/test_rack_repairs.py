@@ -85,6 +85,14 @@ def test_a_broker_that_returns_to_an_empty_rack_also_gets_the_partitions_of_a_re
     assert plan_moves(found, among, MANY).restored == {3}
 
 
+def test_a_returning_rack_waits_for_the_successors_of_a_gone_broker_and_repairs_what_they_leave_narrow():
+    found = partitions((0, 1, 2))
+    among = brokers(5, 2, racks="aabbc", gone=frozenset({2}), returned={4: {}})
+    while not (moves := plan_moves(found, among, MANY)).restored:
+        found = [one._replace(replicas=moves.begin[one.name]) for one in found]
+    assert among.count_racks(found[0].replicas) == 3
+
+
 def test_a_new_broker_beside_others_of_its_rack_gets_only_its_share():
     moves = plan_moves(partitions(*[(0, 1, 2)] * 20), brokers(5, racks="aacbb", new=frozenset({4})), MANY)
     assert len(moves.begin) == 12
