@@ -195,9 +195,9 @@ class Outages(Subject):
         if process.state is State.OFF or not (self.is_evicting or processes.CURRENT.get()):
             return
         who = f"an eviction of {process.name}" if self.is_evicting else f"Sluice's stop of {process.name}"
-        if self.is_evicting and process.state is State.RECOVERING:
-            cluster.report("a broker that recovers its logs is left alone", f"{who} is granted")
         unforeseen = self._list_unforeseen()
+        if self.is_evicting and process.state is State.RECOVERING and process.id not in unforeseen:
+            cluster.report("a broker that recovers its logs is left alone", f"{who} is granted")
         going = {one.id for one in self._nodes.processes.values() if one.is_stopping} - unforeseen | {process.id}
         others = self._describe_circumstances(process)
         for partition in self._list_protected(process.id):
