@@ -1,5 +1,6 @@
 """Stories of a cluster in production that drawn histories have found."""
 
+from sluice.api.objects import Key
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER
 
@@ -18,3 +19,14 @@ def test_partitions_return_to_a_zone_though_one_of_its_brokers_was_removed_while
         simulation.changes.scale(by=-1)
         simulation.cluster.wait(time="2h")
         assert simulation.get_condition(CLUSTER, "PartitionsSpread").get("status") != "False"
+
+
+def test_kafka_is_still_managed_while_the_pool_that_replaces_all_brokers_cannot_start():
+    with story("production", 1_001_310) as simulation:
+        simulation.changes.break_pods(group=1, then=0)
+        simulation.changes.replace_pool()
+        simulation.cluster.wait(time="3m")
+        topic = Key("Topic", CLUSTER.namespace, "orders")
+        simulation.apply(*topic, {"clusterRef": {"name": CLUSTER.name}})
+        simulation.cluster.wait(time="30s")
+        assert simulation.is_ready(topic)

@@ -64,7 +64,7 @@ class RunningKafka:
     async def sync(self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster) -> KafkaView:
         """Read Kafka's state, and update voters, broker config and feature levels, for as long as Kafka answers."""
         view = KafkaView(observed.identity, observed.away, notes=self._orphans.recall_notes(cluster))
-        if not any(member.node.broker and member.node.health is NodeHealth.READY for member in observed.view.members):
+        if not any(node.broker and node.health is NodeHealth.READY for node in observed.view.nodes):
             self._disks.clear_metrics(cluster.key)
             return view
         began = self._context.clock()

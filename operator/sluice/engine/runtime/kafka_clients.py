@@ -260,10 +260,9 @@ class KafkaClients:
         name, namespace = cluster.name, cluster.namespace
         brokers = {pool.name for pool in cluster.spec.node_pools or () if Role.BROKER in pool.roles}
         in_spec = {pool.name for pool in cluster.spec.node_pools or ()}
-        # While Sluice delays the brokers of the spec, those of a former pool serve.
-        nodes = [node for node in cluster.status.nodes if node.pool in brokers] or [
-            node for node in cluster.status.nodes if node.pool not in in_spec
-        ]
+        nodes = [node for node in cluster.status.nodes if node.pool in brokers]
+        if not any(node.ready for node in nodes):  # while these are delayed or can't start, a former pool serves
+            nodes += [node for node in cluster.status.nodes if node.pool not in in_spec]
         addresses = tuple(f"{node.name}-0.{name}-nodes.{namespace}.svc:{_REPLICATION_PORT}" for node in nodes)
         if not addresses:
             raise ClusterNotReadyError(namespace, name, "its nodes aren't created yet")
