@@ -7,6 +7,7 @@ import secrets
 from collections.abc import Iterable, Iterator
 
 import pytest
+from kafka.partitioner import murmur2
 
 from e2e.support import objects
 from e2e.support.cluster import KafkaCluster
@@ -136,6 +137,12 @@ def test_dead_letters_of_a_connector_go_back_to_where_they_come_from(shop: Kubec
         )
         return Write(b"customer-%d" % number, b"%d" % number, headers=(("tenant", b"acme"), *why))
 
+    def find_partition(origin: str, read: Read) -> int:
+        if origin == "sales":
+            return int(dict(read.headers)["__connect.errors.partition"] or b"")
+        # Kafka has no topic refunds, so its partition numbers say nothing about the target's.
+        return (murmur2(read.key) & 0x7FFFFFFF) % PARTITIONS
+
     solo.produce("sales-dlq", [letter(number, ("sales", "refunds")[number % 2], number % 3) for number in range(60)])
     flags = ("--redrive=Connect", "--source=sales-dlq", "--topic=sales", "--topic=refunds=refunds-retry")
     assert "60 records" in replayed(shop, solo, "letters-again", *flags, "--from=Waiting", "--accept-reordering")
@@ -146,7 +153,7 @@ def test_dead_letters_of_a_connector_go_back_to_where_they_come_from(shop: Kubec
         back = [read for read in solo.read(target) if ("sluice-replay-job", job.encode()) in read.headers]
         assert sorted((read.partition, read.content) for read in back) == sorted(
             (
-                int(dict(read.headers)["__connect.errors.partition"] or b""),
+                find_partition(origin, read),
                 (*read.content[:3], (("tenant", b"acme"), *marks(job, "sales-dlq", read))),
             )
             for read in letters
