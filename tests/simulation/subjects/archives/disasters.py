@@ -20,6 +20,7 @@ _EXACT = "a restore has the records of its point, once and in order"
 _MOST_DISASTERS = 2
 _OFFSETS_SECONDS = 7 * 86_400
 _RECORD = "sluice-restore"
+_POLICY = "cleanup.policy"
 
 
 class Disasters(Subject):
@@ -32,7 +33,7 @@ class Disasters(Subject):
         self._history = self.simulation.clients.history
         self._numbers = itertools.count(1)
         self._empty = self.simulation.kubernetes.snapshot()
-        self._disasters, self._finished, self._chosen = 0, {}, None
+        self._disasters, self._finished, self._chosen, self._newest = 0, {}, None, None
         self._is_unapproved = False
         self.simulation.kubernetes.watch(self._note_cluster, {"MessagingCluster"})
 
@@ -116,6 +117,7 @@ class Disasters(Subject):
 
     def _choose_point(self, point):
         simulation, contents = self.simulation, self.simulation.contents
+        self._newest = contents.newest
         newest = contents.newest.point.time_ms // 1000
         recent = [
             one for one in contents.points.values() if simulation.now - 86_400 < one.point.time_ms // 1000 < newest
@@ -134,7 +136,8 @@ class Disasters(Subject):
         for key, kafka in list(self.restoring.items()):
             if (status := simulation.get_status(key).get("restore") or {}).get("phase") == "Completed":
                 del self.restoring[key]
-                self._check_restore(kafka, simulation.contents.points[status["commit"]], status)
+                commit = simulation.contents.points[status["commit"]]
+                self._check_restore(kafka, commit, self._newest if key == CLUSTER else commit, status)
                 if key == CLUSTER:
                     self._note_return(status)
         for name, count in self._finished.items():
@@ -207,14 +210,21 @@ class Disasters(Subject):
             if name in restored
         }
 
-    def _check_restore(self, kafka, commit, status):
+    def _find_settings(self, topic, newest_commit):
+        """The manual: holds are those of the newest point. A hold shows as an empty ``cleanup.policy``."""
+        newest = next((one for one in newest_commit.point.topics if one.name == topic.name), topic)
+        if "" not in (topic.config.get(_POLICY), newest.config.get(_POLICY)):
+            return dict(topic.config)
+        return merge_patch(dict(topic.config), {_POLICY: newest.config.get(_POLICY)})
+
+    def _check_restore(self, kafka, commit, newest, status):
         simulation, warnings = self.simulation, " ".join(status.get("warnings", ()))
         ended = datetime.fromisoformat(status["completionTime"]).timestamp()
         for topic in (one for one in commit.point.topics if one.name in NAMES or one.name.startswith(COPIES)):
             target = self._history.find(kafka, topic.name)
             if target is None or len(target.topic.partitions) < len(topic.ends):
                 simulation.violate("a restore creates the topics of its point", topic)
-            if dict(topic.config) not in [config for _, config in target.settings]:
+            if self._find_settings(topic, newest) not in [config for _, config in target.settings]:
                 simulation.violate("a restored topic has its settings", f"{topic}: {target.settings}")
             for partition in range(len(topic.ends)):
                 copies = [one.record for one in target.list_committed(partition) if one.record.appended < ended + 1]
