@@ -98,8 +98,9 @@ def _is_broken(node: NodeState) -> bool:
 def _may_await_quorum(node: NodeState, nodes: Sequence[NodeState]) -> bool:
     """Whether a running controller may be unready only because others are missing, which will need its vote."""
     controllers = [other for other in nodes if other.controller]
-    has_majority = sum(other.health is NodeHealth.READY for other in controllers) > len(controllers) // 2
-    return node.controller and node.health is not NodeHealth.STUCK and not has_majority
+    unready = sum(other.health is not NodeHealth.READY for other in controllers)
+    lacks_majority = len(controllers) - unready <= len(controllers) // 2
+    return node.controller and node.health is not NodeHealth.STUCK and unready > 1 and lacks_majority
 
 
 def _ids(nodes: Iterable[NodeState]) -> frozenset[int]:
