@@ -15,6 +15,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from bench.production.soak_namespace import POLL_SECONDS, retry, status_of
 from bench.production.soak_scene import (
     CLUSTER,
+    COMPANY_CLUSTER,
     FIRST_FIELDS,
     ORDERS,
     REFERENCE,
@@ -69,6 +70,28 @@ async def change_oauth_client(scene: Scene, number: int) -> None:
     """The operator gets a token with the new client secret, and Kafka accepts it."""
     login = base64.b64encode(f"{CLIENT_ID}:{await scene.renew_oauth_client()}".encode()).decode()
     await _expect_request(scene, scene.servers.issuer_relay, login, _reconnect(scene, "by-token", number))
+
+
+async def change_prometheus_token(scene: Scene, _: int) -> None:
+    """The operator sends the new token with a query of the upgrade's analysis."""
+    await _expect_request(scene, scene.servers.prometheus_relay, await scene.renew_prometheus_token())
+
+
+async def change_aws_key(scene: Scene, number: int) -> None:
+    """The operator logs in with a token that it has signed with the new access key."""
+    key = await scene.renew_aws_key()
+    await _reconnect(scene, "msk", number)
+    async with asyncio.timeout(PATIENCE):
+        await scene.servers.msk.wait_for_login(key)
+
+
+async def change_company_ca(source: str, trusted_in: str, scene: Scene, _: int) -> None:
+    """The operator checks the new CA in the Secret ``source``, and adds it to the CAs in the Secret ``trusted_in``."""
+    pem = await scene.renew_company_ca(source)
+    await scene.space.touch("MessagingCluster", COMPANY_CLUSTER)
+    await scene.space.wait(
+        "Secret", trusted_in, lambda body: any(pem in text for text in kafka.decoded(body).values()), "has the new CA"
+    )
 
 
 async def change_password(scene: Scene, number: int) -> None:

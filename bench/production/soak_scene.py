@@ -1,4 +1,4 @@
-"""What the operator looks after throughout the soak: a small Kafka, objects of every kind, and their Secrets."""
+"""What the operator looks after throughout the soak: two small Kafkas, objects of every kind, and their Secrets."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import json
 import secrets
 from dataclasses import dataclass, field
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 import fastavro
 from confluent_kafka import Producer
@@ -19,12 +20,14 @@ from e2e.support import kafka, objects
 from e2e.support.cluster import KafkaCluster
 from e2e.support.environment import Environment
 from e2e.support.kubectl import Body
-from e2e.support.waiting import wait_until
+from e2e.support.waiting import PATIENCE, wait_until
 from sluice.archive.root_keys import compute_fingerprint
 from tests.support import company_pki
 
 CLUSTER: Final = "kafka"
 REFERENCE: Final = {"name": CLUSTER}
+COMPANY_CLUSTER: Final = "company"
+"""It has a company's CAs, and is in an upgrade that Prometheus judges for the whole run."""
 ORDERS: Final = 200
 """Records of the topic that replays read."""
 SCHEMA_TOPICS: Final = {"Avro": "shipments", "Protobuf": "payments", "JSONSchema": "reviews"}
@@ -114,6 +117,25 @@ class Scene:
         await self.space.put_secret("oauth", texts)
         return secret
 
+    async def renew_prometheus_token(self) -> str:
+        """Returns the token."""
+        token = secrets.token_hex(16)
+        await self.space.put_secret("prometheus", {"token": token, "ca.crt": self._make_ca_bundle()})
+        return token
+
+    async def renew_aws_key(self) -> str:
+        """Returns the key's id."""
+        key = f"KEY{secrets.token_hex(8)}"
+        login = {"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": secrets.token_hex(20)}
+        await self.space.put_secret("aws", login | {"ca.crt": self._make_ca_bundle()})
+        return key
+
+    async def renew_company_ca(self, name: str) -> str:
+        """Returns the certificate of the new CA, in PEM."""
+        issued = company_pki.authority(f"{name} {secrets.token_hex(4)}", self.servers.root, days=365)
+        await self.space.put_secret(name, issued.files())
+        return issued.pem
+
     async def renew_listener_certificate(self) -> str:
         """Returns the certificate, in PEM."""
         issued = company_pki.leaf(self.servers.root, [self.environment.node_address])
@@ -141,7 +163,12 @@ class Scene:
         await self.renew_registry_token()
         await self.renew_oauth_client()
         await self.renew_listener_certificate()
-        (cluster,) = await self._apply_and_wait(self._make_cluster())
+        await self.renew_prometheus_token()
+        await self.renew_aws_key()
+        for name in ("listeners-ca", "users-ca"):
+            await self.renew_company_ca(name)
+        cluster, _ = await self._apply_and_wait(self._make_cluster(), self._make_company_cluster())
+        await self._begin_long_upgrade()
         orders, *_ = await self._apply_and_wait(*self._make_topics_and_users())
         await self._write_orders(status_of(orders)["schema"]["id"])
         self._kafka_ca = kafka.decoded(await self.space.get("Secret", f"{CLUSTER}-ca-cert") or {})["ca.crt"]
@@ -149,6 +176,7 @@ class Scene:
         await self._apply_and_wait(
             *await self._make_archives(fingerprint),
             *self._make_external_clusters(cluster),
+            self._make_msk_cluster(),
             objects.group("billing", REFERENCE, ["orders"]),
             objects.group("analytics", REFERENCE, ["clicks"], lagObjective={"maxRecords": 100_000}),
             make_object(
@@ -169,6 +197,34 @@ class Scene:
         oidc = {"issuer": self.servers.issuer_relay.url, "audience": AUDIENCE, "caSecretRef": _ca_in("oauth")}
         body["spec"]["listeners"].append({"name": "tokens", "port": 9097, "authentication": "OIDC", "oidc": oidc})
         return body
+
+    def _make_company_cluster(self) -> Body:
+        keys = {"ca": {"secretName": "listeners-ca"}, "clientsCa": {"secretName": "users-ca"}, "caOverlap": "10s"}
+        prometheus = {
+            "address": self.servers.prometheus_relay.url,
+            "tokenSecretRef": {"name": "prometheus", "key": "token"},
+            "caSecretRef": _ca_in("prometheus"),
+            "queries": [{"name": "errors", "query": "errors{pod='{{ pod }}'}", "max": 1}],
+        }
+        # The probe may fail on a busy machine, and a rollback would end the queries.
+        upgrade = {"soakSeconds": 86_400, "analysis": {"failureLimit": 10_000, "prometheus": prometheus}}
+        return objects.cluster(COMPANY_CLUSTER, host=self.environment.node_address, keys=keys, upgrade=upgrade)
+
+    async def _begin_long_upgrade(self) -> None:
+        await self._apply_and_wait(objects.user("company-client", {"name": COMPANY_CLUSTER}))
+        change = {"spec": {"config": {"queued.max.requests": "400"}}}
+        await self.space.patch("MessagingCluster", COMPANY_CLUSTER, change)
+        async with asyncio.timeout(PATIENCE):
+            await self.servers.prometheus_relay.wait_for_request(self.operator_address, "/api/v1/query")
+
+    def _make_msk_cluster(self) -> Body:
+        external = {
+            "bootstrapServers": [urlsplit(self.servers.msk_relay.url).netloc],
+            "tls": {"caSecretRef": _ca_in("aws")},
+            "authentication": {"type": "AWS_MSK_IAM", "secretName": "aws", "region": "eu-central-1"},
+            "readOnly": True,
+        }
+        return make_object("MessagingCluster", "msk", external=external)
 
     def _make_topics_and_users(self) -> list[Body]:
         order = {"format": "Avro", "framing": "Confluent", "registry": "Register", "definition": json.dumps(_ORDER)}

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final
 
 from bench.production import soak_acts as acts
-from bench.production.soak_scene import Scene
+from bench.production.soak_scene import COMPANY_CLUSTER, Scene
 
 _PLANNED_SHARE: Final = 0.85
 """Share of the run in which all acts are due. The rest is for those that are late."""
@@ -89,6 +89,10 @@ def plan_acts(seconds: float, scale: float) -> list[Act]:
         "Secret oauth": acts.change_oauth_client,
         "Secrets password and external-login": acts.change_password,
         "Secret listener": acts.change_listener_certificate,
+        "Secret listeners-ca": partial(acts.change_company_ca, "listeners-ca", f"{COMPANY_CLUSTER}-ca-cert"),
+        "Secret users-ca": partial(acts.change_company_ca, "users-ca", f"{COMPANY_CLUSTER}-clients-issuer"),
+        "Secret aws": acts.change_aws_key,
+        "Secret prometheus": acts.change_prometheus_token,
         "replay": acts.replay,
         "dry run": acts.dry_run,
         "change of a schema": acts.change_schema,

@@ -1,4 +1,4 @@
-"""The servers that the operator uses in the soak: SeaweedFS, Vault, and stand-ins for a registry and an OAuth server.
+"""The servers that the operator uses in the soak: SeaweedFS, Vault, and stand-ins for the others.
 
 They listen on loopback. Pods reach each through a relay at the nodes' address, which adds TLS, can be away, and sees
 which credentials the operator sends.
@@ -22,6 +22,7 @@ from aiohttp import web
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
+from bench.production.soak_msk import StandInMsk
 from tests.support import company_pki
 from tests.support.object_store import S3Server, start_s3
 from tests.support.schema_registry import StandInRegistry
@@ -121,6 +122,10 @@ def _encode(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
+async def _answer_as_prometheus(_: web.BaseRequest) -> web.Response:
+    return web.json_response({"status": "success", "data": {"resultType": "scalar", "result": [time.time(), "0"]}})
+
+
 @dataclass(frozen=True)
 class SoakServers:
     """The servers and their relays, whose certificate is from ``root``."""
@@ -128,10 +133,13 @@ class SoakServers:
     root: company_pki.Issued
     s3: S3Server
     vault: VaultServer
+    msk: StandInMsk
     bucket_relay: TlsRelay
     vault_relay: TlsRelay
     registry_relay: TlsRelay
     issuer_relay: TlsRelay
+    prometheus_relay: TlsRelay
+    msk_relay: TlsRelay
 
 
 @asynccontextmanager
@@ -151,13 +159,16 @@ async def start_servers(folder: Path, host: str) -> AsyncIterator[SoakServers]:
         s3 = stack.enter_context(start_s3(folder / "s3", further_access_keys=ACCESS_KEYS))
         vault = stack.enter_context(start_vault(folder / "vault"))
         upstreams = [s3.endpoint, vault.address]
-        for handler in (answer_as_registry, issuer.answer):
+        for handler in (answer_as_registry, issuer.answer, _answer_as_prometheus):
             runner = web.ServerRunner(web.Server(handler, access_log=None), shutdown_timeout=0.1)
             await runner.setup()
             stack.push_async_callback(runner.cleanup)
             await web.TCPSite(runner, "127.0.0.1", 0).start()
             upstreams.append(f"http://127.0.0.1:{runner.addresses[0][1]}")
+        msk = await stack.enter_async_context(StandInMsk())
+        upstreams.append(f"tcp://127.0.0.1:{msk.port}")
         relays = [await stack.enter_async_context(TlsRelay(upstream).serve(host, tls)) for upstream in upstreams]
-        servers = SoakServers(root, s3, vault, *relays)
+        servers = SoakServers(root, s3, vault, msk, *relays)
         issuer.url = servers.issuer_relay.url
+        msk.advertise(servers.msk_relay.url)
         yield servers

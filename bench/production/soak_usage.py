@@ -25,6 +25,8 @@ class Usage(NamedTuple):
     """Of the processes that it starts for dry runs and schemas. They count against the container's limit too."""
     open_files: int
     threads: int
+    bucket_threads: int = 0
+    """Those of ``threads`` that are in the pool of the bucket's client, which grows and shrinks with its requests."""
 
 
 def find_main_process(container_id: str) -> int:
@@ -52,8 +54,17 @@ def read_usage(pid: int, seconds: float) -> Usage:
         _read_megabytes(status, "VmHWM"),
         children,
         open_files=len(list((folder / "fd").iterdir())),
-        threads=len(list((folder / "task").iterdir())),
+        threads=len(names := _read_thread_names(folder)),
+        bucket_threads=sum(name.startswith("tokio") for name in names),
     )
+
+
+def _read_thread_names(folder: Path) -> list[str]:
+    names = []
+    for file in folder.glob("task/*/comm"):
+        with suppress(OSError):  # a thread that has just ended
+            names.append(file.read_text())
+    return names
 
 
 def _read_megabytes(status: str, field: str) -> float:
@@ -91,7 +102,7 @@ def summarize(samples: Sequence[Usage], every: float) -> list[dict[str, float]]:
         {"minute": round((number + 1) * every / 60, 1)}
         | {
             name: statistics.median_low(getattr(one, name) for one in some)
-            for name in ("rss_mb", "open_files", "threads")
+            for name in ("rss_mb", "open_files", "threads", "bucket_threads")
         }
         for number, some in intervals.items()
     ]
