@@ -99,6 +99,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
         self.acls = []
         self.credentials = {}
         self.tokens, self.token_expiries = {}, {}
+        self.longest_token_session = math.inf  # seconds, as connections.max.reauth.ms
         self.quotas = {}
         self.client_host = "127.0.0.1"
         self.map_login = lambda name: name

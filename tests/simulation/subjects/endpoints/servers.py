@@ -79,6 +79,8 @@ class KafkaListener(_Server):
         self.fields |= {"authentication": login} if self._type else {}
         simulation.network.add(address, kafka)
         kafka.check_client, kafka.trusts = self._check_client, self._accepts_certificate
+        # Clients keep their connections when a Secret has a new token, and show it when their session ends.
+        kafka.longest_token_session = 60
         self.replace_credentials()
 
     def replace_credentials(self):
