@@ -77,7 +77,7 @@ async def narrow_range(
             for place, offset in (await offsets_for_time(brokers, kept, late_ms)).items()
             if (begin := max(offset, kept[place].start, asked[place].from_offset or 0)) < kept[place].end
         }
-        for place, tail in (await read_range_ends(sampler, candidates, 1)).items():
+        for place, tail in (await read_range_ends(sampler.read_at, candidates, 1)).items():
             ends[place] = tail.end
             unread += [str(place.partition)] if not tail.certain and tail.end < kept[place].end else []
     found = replace(

@@ -6,7 +6,7 @@ The rule is in `sluice.plan.offset_at_time`.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Final
+from typing import Final, Protocol, TypeVar
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.record_times import TimeReader
@@ -26,7 +26,7 @@ from sluice.plan.offset_at_time import (
 
 _SAMPLE_BYTES: Final = 64 * 1024
 """Bytes that are read at one offset. A broker returns at least one whole batch."""
-_ONE_BATCH: Final = 1
+ONE_BATCH: Final = 1
 _SCAN_BYTES: Final = 1024 * 1024
 _SCANS: Final = 128
 """Fetches of `_SCAN_BYTES` that the partitions of one group share, in search of the first record after a marker."""
@@ -36,18 +36,23 @@ _RECORDS: Final = 4_000_000
 """Records whose timestamps are read one by one. Of further batches, only the header is read."""
 
 PartitionOffset = tuple[TopicPartition, int]
-ReadAt = Callable[
-    [Sequence[PartitionOffset], Callable[[PartitionOffset, bytes | None], RecordTimes | None], int],
-    Awaitable[list[RecordTimes | None]],
-]
-"""Fetches some bytes from each offset on, and returns what the given function makes of them."""
+_Result = TypeVar("_Result")
+
+
+class ReadAt(Protocol):
+    """The method ``read_at`` of the admin client, of an archive, or of the connections of a worker or a search."""
+
+    def __call__(
+        self, places: Sequence[PartitionOffset], read: Callable[[PartitionOffset, bytes | None], _Result], size: int, /
+    ) -> Awaitable[list[_Result]]:
+        """Results of ``read`` on ``size`` bytes, or one batch, from each offset on. It gets None for no batch."""
 
 
 class TimestampReader:
     """Reads the timestamps of records at chosen offsets."""
 
     def __init__(self, read_at: ReadAt) -> None:
-        self._read_at, self._reader = read_at, TimeReader(_RECORDS)
+        self._read_at, self._reader = read_at, TimeReader(_RECORDS, dates_start=True)
 
     async def read(
         self, offsets: Mapping[TopicPartition, int], size: int = _SAMPLE_BYTES
@@ -89,7 +94,7 @@ async def find_deletion_limits(
     reader = TimestampReader(read_at)
     firsts = await reader.read({place: offsets.start for place, offsets in ranges.items()})
     unread = {place: ranges[place].stop - 1 for place, times in firsts.items() if times.end < ranges[place].stop}
-    lasts = await reader.read(unread, _ONE_BATCH)
+    lasts = await reader.read(unread, ONE_BATCH)
     return {place: limit_deletion(offsets, firsts.get(place), lasts.get(place)) for place, offsets in ranges.items()}
 
 
@@ -133,8 +138,8 @@ async def find_time_starts(
     earlier = await include_undated_records(read_at, bounds)
     firsts = await _read_first_batches(reader, bounds)
     samples = await reader.read({place: start for place, start in earlier.items() if start < bounds[place].end})
-    scanned = sum(not times.offsets or 0 <= times.times_ms[0] < since_ms for times in samples.values())
-    search = _StartSearch(reader, since_ms, max(1, _SCANS // max(1, scanned)))
+    scanned = sum(times.end < bounds[place].end and _may_need_scan(times, since_ms) for place, times in samples.items())
+    search = _StartSearch(reader, since_ms, max(1, scanned))
 
     async def find_start(place: TopicPartition) -> TimeStart:
         (first, found, end), start, older = bounds[place], earlier[place], None
@@ -151,10 +156,12 @@ async def find_time_starts(
 
 
 class _StartSearch:
-    """Looks at the records from Kafka's offset on, with at most ``fetches`` further fetches for each scan."""
+    """Looks at the records from Kafka's offset on, in ``partitions`` partitions that share the bytes of `_SCANS`."""
 
-    def __init__(self, reader: TimestampReader, since_ms: int, fetches: int) -> None:
-        self._reader, self._since_ms, self._fetches = reader, since_ms, fetches
+    def __init__(self, reader: TimestampReader, since_ms: int, partitions: int) -> None:
+        self._reader, self._since_ms = reader, since_ms
+        self._fetches = max(1, _SCANS // partitions)
+        self._fetch_bytes = min(_SCAN_BYTES, _SCANS * _SCAN_BYTES // partitions)
 
     async def skip_older(self, place: TopicPartition, times: RecordTimes, end: int) -> tuple[int, RecordTimes]:
         """The first offset that isn't known to be older or a marker, and the last sample that was read.
@@ -169,7 +176,7 @@ class _StartSearch:
                 return offset, times
             if times.end >= end or not fetches_left:
                 break
-            if (following := await self._reader.read_one(place, times.end, _SCAN_BYTES)) is None:
+            if (following := await self._reader.read_one(place, times.end, self._fetch_bytes)) is None:
                 break
             times = following
         return times.end, times
@@ -201,14 +208,20 @@ async def _read_first_batches(
     reader: TimestampReader, bounds: Mapping[TopicPartition, TimeBounds]
 ) -> dict[TopicPartition, RecordTimes]:
     """The first batch of each partition shows a producer that sets no timestamps, even if a backfill came after it."""
-    return await reader.read({place: first for place, (first, found, _) in bounds.items() if first < found}, _ONE_BATCH)
+    return await reader.read({place: first for place, (first, found, _) in bounds.items() if first < found}, ONE_BATCH)
 
 
 async def _read_previous_batches(
     reader: TimestampReader, bounds: Mapping[TopicPartition, TimeBounds]
 ) -> dict[TopicPartition, RecordTimes]:
     offsets = {place: found - 1 for place, (first, found, _) in bounds.items() if first < found}
-    return await reader.read(offsets, _ONE_BATCH)
+    return await reader.read(offsets, ONE_BATCH)
+
+
+def _may_need_scan(sample: RecordTimes, since_ms: int) -> bool:
+    """Whether older records may follow the offset that Kafka has found, so that the search reads beyond this sample."""
+    times = sample.times_ms
+    return len(times) < 2 or times[0] < since_ms or min(times) < since_ms - DISORDER_MS
 
 
 def _has_undated(times: RecordTimes) -> bool:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
 
+from sluice.kafka.offset_at_time import ONE_BATCH, PartitionOffset, ReadAt
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_at_time import RecordTimes, sample_offsets
@@ -22,20 +22,7 @@ from sluice.plan.replay.planning.range_end import (
     find_range_tail,
 )
 
-_Read = Callable[[tuple[TopicPartition, int], bytes | None], RecordTimes | None]
-_Result = TypeVar("_Result")
-
-
-class BatchesAtOffsets(Protocol):
-    """The admin client of a replay's plan, or the connections of a search."""
-
-    async def read_at(
-        self,
-        places: Sequence[tuple[TopicPartition, int]],
-        read: Callable[[tuple[TopicPartition, int], bytes | None], _Result],
-        size: int = 1,
-    ) -> list[_Result]:
-        """Results of ``read`` on ``size`` bytes, or one batch, from each offset on. It gets None for no batch."""
+_Read = Callable[[PartitionOffset, bytes | None], RecordTimes | None]
 
 
 @dataclass(frozen=True)
@@ -49,7 +36,7 @@ class EndCandidate:
 
 
 async def read_range_ends(
-    admin: BatchesAtOffsets, ends: Mapping[TopicPartition, EndCandidate], beside: int
+    read_at: ReadAt, ends: Mapping[TopicPartition, EndCandidate], beside: int
 ) -> dict[TopicPartition, RangeTail]:
     """Find the end offset of a range by time in each partition; ``beside`` topics share the read limits.
 
@@ -60,10 +47,10 @@ async def read_range_ends(
         return {}
     reader, count = TimeReader(MOST_RECORDS // beside), len(ends) * beside
 
-    def read(at: tuple[TopicPartition, int], data: bytes | None) -> RecordTimes | None:
+    def read(at: PartitionOffset, data: bytes | None) -> RecordTimes | None:
         return reader.read_times(data, at[1], str(at[0]))
 
-    behind = await _read_behind(admin, ends, min(BYTES_BEHIND, BYTES_BEHIND_IN_ALL // count), read)
+    behind = await _read_behind(read_at, ends, min(BYTES_BEHIND, BYTES_BEHIND_IN_ALL // count), read)
     each = max(FEWEST_SAMPLES, min(MOST_SAMPLES, MOST_SAMPLES_IN_ALL // count))
     places = [
         (place, offset)
@@ -72,7 +59,7 @@ async def read_range_ends(
         for offset in sample_offsets(times.end, end.stable, each)
     ]
     samples: dict[TopicPartition, list[RecordTimes]] = defaultdict(list)
-    for (place, _), sample in zip(places, await admin.read_at(places, read), strict=True):
+    for (place, _), sample in zip(places, await read_at(places, read, ONE_BATCH), strict=True):
         if sample is not None:
             samples[place].append(sample)
     return {
@@ -82,17 +69,17 @@ async def read_range_ends(
 
 
 async def _read_behind(
-    admin: BatchesAtOffsets, ends: Mapping[TopicPartition, EndCandidate], size: int, read: _Read
+    read_at: ReadAt, ends: Mapping[TopicPartition, EndCandidate], size: int, read: _Read
 ) -> dict[TopicPartition, RecordTimes | None]:
     """The records that follow each candidate, ``size`` bytes of them; None if they can't be read."""
 
-    def measured(at: tuple[TopicPartition, int], data: bytes | None) -> tuple[RecordTimes | None, int]:
+    def measured(at: PartitionOffset, data: bytes | None) -> tuple[RecordTimes | None, int]:
         return read(at, data), len(data or b"")
 
     behind: dict[TopicPartition, RecordTimes | None] = dict.fromkeys(ends)
     left = {place: (end.found, size) for place, end in ends.items()}
     for _ in range(MOST_SEGMENTS):
-        answers = await admin.read_at([(place, offset) for place, (offset, _) in left.items()], measured, size)
+        answers = await read_at([(place, offset) for place, (offset, _) in left.items()], measured, size)
         for (place, (_, bytes_left)), (times, length) in zip(list(left.items()), answers, strict=True):
             del left[place]
             if times is None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping
+from functools import partial
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.offset_at_time import PartitionOffset, find_time_starts
+from sluice.kafka.offset_at_time import find_time_starts
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.offset_at_time import RecordTimes, TimeBounds, TimeStart
+from sluice.plan.offset_at_time import DeletedRecords, TimeBounds, TimeStart
 
 
 async def starts_by_time(
@@ -16,17 +17,9 @@ async def starts_by_time(
     """The start for a time (Unix milliseconds) in each partition; ``ends`` have to be read before."""
     firsts = await admin.earliest_offsets(list(ends), topics)
     if since_ms <= 0:
-        return {place: TimeStart(first) for place, first in firsts.items()}
+        return {place: TimeStart(at, DeletedRecords(range(at)) if at else None) for place, at in firsts.items()}
     found = await admin.offsets_for_times(dict.fromkeys(ends, since_ms), topics)
     dated = await admin.offsets_for_times({place: 0 for place, first in firsts.items() if first > 0}, topics)
-
-    async def read_at(
-        places: Sequence[PartitionOffset],
-        read: Callable[[PartitionOffset, bytes | None], RecordTimes | None],
-        size: int,
-    ) -> list[RecordTimes | None]:
-        # Each call goes through all partitions that it is given, and ``topics`` may be those of the whole cluster.
-        return await admin.read_at(places, read, size, {place.topic: topics[place.topic] for place, _ in places})
-
     bounds = {place: TimeBounds.of(firsts[place], found[place].offset, end) for place, end in ends.items()}
-    return await find_time_starts(read_at, since_ms, bounds, {place: at.offset for place, at in dated.items()})
+    first_dated = {place: at.offset for place, at in dated.items()}
+    return await find_time_starts(partial(admin.read_at, topics=topics), since_ms, bounds, first_dated)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property, partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from kafka.protocol.admin import DeleteRecordsRequest
@@ -24,7 +26,13 @@ from sluice.kafka.errors import (
 )
 from sluice.kafka.records.leader_epochs import EpochEnd
 from sluice.kafka.time_lookup import EARLIEST, look_up_times
-from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition, partitions_by_topic
+from sluice.plan.kafka_types import (
+    OffsetAndTime,
+    PartitionDescription,
+    TopicDescription,
+    TopicPartition,
+    partitions_by_topic,
+)
 
 if TYPE_CHECKING:
     from sluice.plan.group.lag import BatchTime
@@ -129,18 +137,13 @@ class OffsetAdmin(TopicAdmin):
     ) -> ResultsByKey[TopicPartition, int]:
         if topics is None:
             topics = await self.describe_topics(sorted({place.topic for place in partitions}))
-        leaders = {
-            TopicPartition(topic.name, partition.id): partition.leader
-            for topic in topics.values()
-            for partition in topic.partitions
-        }
         answers: ResultsByKey[TopicPartition, int] = ResultsByKey()
         for place in partitions:
-            leader = leaders.get(place)
-            if leader is not None:
-                answers.found[place] = leader
+            partition = _find_partition(topics, place)
+            if partition is not None and partition.leader is not None:
+                answers.found[place] = partition.leader
                 continue
-            problem = "has no leader at the moment" if place in leaders else "doesn't exist"
+            problem = "doesn't exist" if partition is None else "has no leader at the moment"
             answers.errors[place] = KafkaUnreachableError(f"partition {place} {problem}", code="LEADER_NOT_AVAILABLE")
         return answers
 
@@ -394,6 +397,13 @@ def group_by_leader(leaders: Mapping[TopicPartition, int]) -> dict[int, list[Top
     for place, leader in leaders.items():
         result[leader].append(place)
     return dict(result)
+
+
+def _find_partition(topics: Topics, place: TopicPartition) -> PartitionDescription | None:
+    """Look a partition up without going through the others: a search by time asks for thousands, one at a time."""
+    partitions = topics[place.topic].partitions if place.topic in topics else ()
+    index = bisect_left(partitions, place.partition, key=attrgetter("id"))
+    return partitions[index] if index < len(partitions) and partitions[index].id == place.partition else None
 
 
 def _offset(partition: Any) -> OffsetAndTime:

@@ -16,7 +16,7 @@ from typing import Final
 from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch, split_batches
 from sluice.kafka.records.compression import decompress
-from sluice.plan.offset_at_time import RecordTimes
+from sluice.plan.offset_at_time import RecordTimes, is_dated
 
 _MOST_UNPACKED: Final = 8 * 1024 * 1024
 """Bytes of one batch without its compression. Of a larger one only the header counts."""
@@ -28,9 +28,14 @@ _TIMES: Final = 2
 
 @dataclass
 class TimeReader:
-    """Reads records' timestamps. After a budget of ``left`` records, it reads only the headers of batches."""
+    """Reads records' timestamps. After a budget of ``left`` records, it reads only the headers of batches.
+
+    A header stands for the first record of its batch, so it says nothing if the reading starts inside the batch. With
+    ``dates_start`` it then stands for the start: as undated if the first record is, else with the latest timestamp.
+    """
 
     left: int
+    dates_start: bool = False
 
     def read_times(self, data: bytes | None, start: int, where: str) -> RecordTimes | None:
         """Timestamps of the records from offset ``start`` on in a fetched ``data``; None if it is empty or damaged."""
@@ -47,9 +52,10 @@ class TimeReader:
                     times += records[1]
                 else:
                     complete = False
-                    first = batch.first_timestamp
-                    offsets.append(batch.base_offset)
-                    times.append(batch.max_timestamp if first is None else first)
+                    first = batch.max_timestamp if batch.first_timestamp is None else batch.first_timestamp
+                    is_inside = self.dates_start and batch.base_offset < start < batch.next_offset
+                    offsets.append(start if is_inside else batch.base_offset)
+                    times.append(batch.max_timestamp if is_inside and is_dated(first) else first)
         except ReplayError:
             return None
         if end == start:

@@ -10,11 +10,12 @@ from hypothesis import strategies as st
 
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.kafka import offset_at_time
+from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_at_time import DISORDER_MS, DeletedRecords, OlderRecords, TimeStart
 from sluice.plan.start_warnings import warn_of_group_starts
 from tests.simulation.subjects.starts.rules import LogEntry, PartitionLog, list_broken_rules
 from tests.unit.engine.replay.planning.test_range_end import PLACE, make_log_world
-from tests.unit.engine.world import World
+from tests.unit.engine.world import World, spy_on
 
 DAY = 24 * DISORDER_MS
 NOW = 400 * DAY
@@ -114,3 +115,42 @@ async def test_any_partition_follows_the_rule(entries: list[list[int] | None], d
         world.log.end if start.offset is None else start.offset,
     )
     assert list(list_broken_rules(log, 10 * DAY, offset, describe(start, 10 * DAY))) == []
+
+
+@pytest.mark.parametrize(
+    ("entries", "expected"),
+    [
+        ([[DAY] * 50, [UNDATED] * 50, [NOW] * 50], TimeStart(50, has_undated=True)),
+        ([[DAY] * 50, [DAY] * 25 + [NOW] * 25, [NOW] * 50], TimeStart(75)),
+        ([[DAY] * 50, [NOW], [DAY] * 50, [NOW] * 50], TimeStart(50, older=OlderRecords(101, NOW, 1))),
+    ],
+    ids=["undated", "in order", "dated ahead"],
+)
+async def test_the_headers_of_batches_decide_after_other_partitions_have_used_up_the_records_that_are_read(
+    monkeypatch: pytest.MonkeyPatch, entries: list[list[int]], expected: TimeStart
+) -> None:
+    monkeypatch.setattr(offset_at_time, "_RECORDS", 0)
+    assert await find_start(make_world(*entries, segment=1000), 2 * DAY) == expected
+
+
+async def test_a_start_before_1970_says_that_the_beginning_is_deleted() -> None:
+    world = make_world(*[[DAY]] * 5, segment=1000)
+    world.log.move_start(2, "DeleteRecords")
+    assert await find_start(world, 0) == TimeStart(2, DeletedRecords(range(2)))
+
+
+@pytest.mark.parametrize("first", [None, [NOW]], ids=["marker", "record dated ahead"])
+@pytest.mark.parametrize("partitions", [2, 8])
+async def test_partitions_share_the_bytes_that_are_scanned(
+    monkeypatch: pytest.MonkeyPatch, first: list[int] | None, partitions: int
+) -> None:
+    monkeypatch.setattr(offset_at_time, "_SCANS", 4)
+    world = make_world(first, [DAY], *[[NOW - 2]] * 20, [NOW], segment=2)
+    for log in world.kafka.create_topic("wide", partitions).partitions:
+        log.batches, log.end, log.segment_starts = world.log.batches, world.log.end, world.log.segment_starts
+    admin = await world.admin()
+    reads = spy_on(admin, "read_at")
+    ends = {TopicPartition("wide", number): world.log.end for number in range(partitions)}
+    await starts_by_time(admin, NOW - 1, ends, await admin.describe_topics())
+    scans = [call.args[2] for call in reads.call_args_list if call.args[2] > offset_at_time._SAMPLE_BYTES]
+    assert 0 < sum(scans) <= 4 * offset_at_time._SCAN_BYTES

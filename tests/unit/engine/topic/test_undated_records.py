@@ -2,6 +2,8 @@
 
 import pytest
 
+from sluice.kafka import offset_at_time
+from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.unit.engine.topic.retention import (
     KEY,
     commit,
@@ -72,3 +74,15 @@ async def test_nothing_is_deleted_that_sluice_may_not_read(world):
     world.deny("Read", "Topic", "orders")
     await reconcile_later(world)
     assert (find_start(world), world.condition(KEY, TYPE)) == (0, ("Unknown", "KafkaRefused"))
+
+
+async def test_undated_records_stay_after_other_partitions_have_used_up_the_records_that_are_read(world, monkeypatch):
+    monkeypatch.setattr(offset_at_time, "_RECORDS", 0)
+    write_records(world, *[9] * 200)
+    world.kafka.produce("orders", 0, *[NewRecord(timestamp=NO_TIMESTAMP)] * 5)
+    write_records(world, 0)
+    commit(world, billing=206)
+    for _ in range(4):
+        await reconcile_later(world)
+    assert find_start(world) == 200
+    assert NOTE in world.message(KEY, TYPE)

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
@@ -22,7 +22,6 @@ from sluice.kafka.records.records import each_record
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.group.lag import BatchTime
 from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
-from sluice.plan.offset_at_time import RecordTimes
 from sluice.plan.replay.planning.range_end import RangeTail
 
 if TYPE_CHECKING:
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
 
 _READS_AT_ONCE: Final = 8
 _CHUNKS_FOR_A_SAMPLE: Final = 8
+_Result = TypeVar("_Result")
 
 
 class ArchivedLog:
@@ -93,12 +93,12 @@ class ArchivedLog:
     async def read_at(
         self,
         places: Sequence[PartitionOffset],
-        read: Callable[[PartitionOffset, bytes | None], RecordTimes | None],
+        read: Callable[[PartitionOffset, bytes | None], _Result],
         _size: int,
-    ) -> list[RecordTimes | None]:
+    ) -> list[_Result]:
         """Results of ``read`` on one batch at each offset."""
 
-        async def read_one(at: PartitionOffset) -> RecordTimes | None:
+        async def read_one(at: PartitionOffset) -> _Result:
             return read(at, await self._read_sample(*at))
 
         return await run_concurrently(*map(read_one, places))
@@ -112,7 +112,7 @@ class ArchivedLog:
             for place, end in ends.items()
             if place in self._live and (found := self._find_live_offset(place, end.found)) < end.stable
         }
-        live = await read_range_ends(self._admin, behind, beside)
+        live = await read_range_ends(self._admin.read_at, behind, beside)
         tails = {p: tail for p, tail in live.items() if tail.end > behind[p].found or behind[p] == ends[p]}
         by_time: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
         for place in ends.keys() - tails.keys():

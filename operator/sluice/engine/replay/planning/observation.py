@@ -218,7 +218,7 @@ async def _observe_partitions(
         if (begin := max(timed_offset.offset, earliest[place], asked[place].from_offset or 0)) < stable[place]
         if (to_time := asked[place].to_time) is not None and (late := times[place][1]) is not None
     }
-    read_ends = admin.read_range_ends if isinstance(admin, ArchivedLog) else partial(read_range_ends, admin)
+    read_ends = admin.read_range_ends if isinstance(admin, ArchivedLog) else partial(read_range_ends, admin.read_at)
     found_tails = await read_ends(candidates, beside)
     oldest = {place: timed_offset.timestamp_ms for place, timed_offset in starts.items()}
     firsts = {

@@ -46,7 +46,7 @@ async def read_tail(world: World) -> RangeTail:
     if (lookup := look_up_end(world)) is None:
         return RangeTail(world.log.end, certain=True)
     candidates = {PLACE: EndCandidate(lookup, world.log.end, TO, TO)}
-    return (await read_range_ends(await world.admin(), candidates, 1))[PLACE]
+    return (await read_range_ends((await world.admin()).read_at, candidates, 1))[PLACE]
 
 
 ENTRIES = st.lists(st.none() | st.lists(st.integers(0, 2 * TO), min_size=1, max_size=5), max_size=30)
@@ -92,6 +92,6 @@ async def test_hundreds_of_partitions_share_the_number_of_looks(monkeypatch: pyt
     for partition in world.kafka.topics["orders"].partitions:
         partition.batches, partition.end = world.log.batches, world.log.end
     ends = {TopicPartition("orders", number): EndCandidate(TO, world.log.end, TO, TO) for number in range(500)}
-    found = await read_range_ends(await world.admin(), ends, 1)
+    found = await read_range_ends((await world.admin()).read_at, ends, 1)
     assert {tail.end for tail in found.values()} == {TO}
     assert world.asked["Fetch"] <= 500 * 5
