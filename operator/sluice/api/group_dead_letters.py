@@ -62,6 +62,10 @@ class DeadLettersStatus(Model):
     redriven: dict[str, int] | None = Field(
         default=None, description="By partition, the first offset that no completed Redrive has read."
     )
+    redriven_by: list[str] | None = Field(
+        default=None,
+        description="The latest completed Redrives that took dead letters, each with the topics that it sent them to: three at most, the newest first.",
+    )
     starts: list[int] | None = Field(default=None, description="First offset of each partition at the last check.")
     deleted: Finding | None = Field(
         default=None, description="The latest dead letters that were deleted before a Redrive had read them."

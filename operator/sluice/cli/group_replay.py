@@ -28,13 +28,15 @@ from sluice.cli.kubectl_flags import (
 )
 from sluice.cli.kubernetes import current_namespace, get_resource, with_kubernetes
 from sluice.cli.replay.create import ReplayFlags, replay_manifest, run_create
-from sluice.cli.replay.plan_output import describe_after_phase, print_plan
-from sluice.cli.replay.prompts import plan_dry_run, print_other_targets
+from sluice.cli.replay.plan_output import describe_after_phase, list_plan_warnings, print_plan
+from sluice.cli.replay.prompts import plan_dry_run, print_warnings
 from sluice.cli.replay.watch import is_finished_dry_run, run_watch
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.group.start_positions import group_id
-from sluice.plan.replay.planning.waiting_start import name_takers
+from sluice.plan.replay.planning.duplicate_warnings import find_repeats
+from sluice.plan.replay.planning.redrive import warn_of_other_targets
+from sluice.plan.replay.planning.waiting_start import list_unsent_warnings, name_takers
 from sluice.plan.text import format_count
 
 _WAIT_FIELD: Final = "waitForInactiveSeconds"
@@ -129,6 +131,7 @@ def run_group_replay(
             typer.echo(
                 ": ".join(filter(None, (f"no dead letters are waiting in {dead_letter_topic}", name_takers(plan))))
             )
+            print_warnings(list_unsent_warnings(plan))
             return 0
         waiting = format_count(plan.offsets, "dead letter", "are")
         typer.echo(f"up to {waiting} waiting in {dead_letter_topic}. To look first:", err=True)
@@ -137,7 +140,10 @@ def run_group_replay(
             typer.echo(f"  {look}", err=True)
     if request.dry_run:
         return print_plan(trial) if is_finished_dry_run(trial) else 1
-    print_other_targets(trial.spec)
+    if dead_letter_topic is not None:  # a Rewind's question has its warnings, and so has its last message
+        repeats = find_repeats(trial.status.plan) if trial.status.plan else []
+        warnings = list_plan_warnings(trial) + warn_of_other_targets(trial.spec)
+        print_warnings(warning for warning in dict.fromkeys(warnings) if warning not in repeats)
     if dead_letter_topic and not yes and is_interactive() and not typer.confirm("Send them back?", err=True):
         return 1
     if code := run_create(request, None, namespace, context, yes=yes, has_warned=True):

@@ -278,7 +278,7 @@ def _describe_lag(report: LagReport | None) -> str:
 
 
 def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | None = None) -> Iterator[str]:
-    """The lines on a group's dead letters: number, age and reasons.
+    """The lines on a group's dead letters: number, age and reasons, or the Redrives that took them.
 
     ``measured``: the status has a fresh report of the lag. ``waiting``: their number, if Kafka was asked instead.
     """
@@ -295,5 +295,8 @@ def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | No
         text += f", {report.last_hour:,} of them from the last hour" if report.records else ""
         text += f"; the oldest is {format_duration(report.seconds)} old" if report.seconds else ""
         yield f"Dead letters:  {text}"
+        waiting = report.records
+    for number, taker in enumerate((status.redriven_by or ()) if status and waiting == 0 else ()):
+        yield f"{'' if number else 'Taken by:':<15}{taker}"
     for number, reason in enumerate((status and status.reasons) or ()):
         yield f"{'' if number else 'Reasons:':<15}{reason}"

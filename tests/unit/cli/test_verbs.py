@@ -17,6 +17,8 @@ from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
 from sluice.engine.replay.rewind.steps import _STOP_THEM
 from sluice.kube.errors import AlreadyExistsError
+from sluice.plan.group.dead_letters import LEFT_UNROUTABLE
+from sluice.plan.start_warnings import warn_of_deleted_start
 from tests.support.docs import understood
 
 Body = dict[str, Any]
@@ -280,3 +282,11 @@ def test_a_busy_topic_is_no_obstacle_if_no_dead_letter_waits(shop: Shop) -> None
     shop.of_lenient_dry_run = planned((4, 5))
     assert "The flag for that is --accept-reordering" in run("group redrive billing").stderr
     assert shop.specs("ReplayJob") == []
+
+
+@pytest.mark.parametrize("end", [4, 9], ids=["none waits", "some wait"])
+@pytest.mark.parametrize("warning", [f"some {LEFT_UNROUTABLE}", warn_of_deleted_start(2, "partition 0")])
+def test_a_redrive_warns_once_of_dead_letters_that_nobody_has_sent(shop: Shop, warning: str, end: int) -> None:
+    shop.of_dry_run = planned((4, end))
+    shop.of_dry_run["plan"]["warnings"] = [warning]
+    assert run("group redrive billing").stderr.count(f"warning: {warning}\n") == 1

@@ -1,6 +1,10 @@
 """Redrives that meet."""
 
 from tests.simulation.history import story
+from tests.simulation.kafka import NewRecord
+from tests.simulation.simulation import Simulation
+from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+from tests.simulation.subjects.replays.workers import ReplayWorkers
 
 
 def test_a_second_redrive_of_a_groups_dead_letters_waits_for_the_first():
@@ -30,3 +34,42 @@ def test_group_redrive_names_the_trial_that_took_the_dead_letters():
         simulation.routes.redrive(kind="Spring", of_origin=None, to="wider", of_target=None, by_group=True)
         (command,) = (one for one in simulation.notices if one.source == "command")
         assert "taken by ReplayJob shop/orders-1, which sent 9 records to orders-1-retry" in command.text
+
+
+def make_shop(simulation, *origins):
+    """A group ``billing`` with a dead letter from each origin."""
+    for name in ("orders", "staging", "letters"):
+        simulation.apply("Topic", "shop", name, {"clusterRef": CLUSTER_REF, "partitions": 1, "replicas": 1})
+    group = {"clusterRef": CLUSTER_REF, "topics": ["orders"], "deadLetters": {"topic": "letters", "format": "Connect"}}
+    simulation.apply("ConsumerGroup", "shop", "billing", group)
+    simulation.wait(20)
+    for origin in origins:
+        headers = (("__connect.errors.topic", origin.encode()), ("__connect.errors.partition", b"0"))
+        simulation.kafka.produce("letters", 0, NewRecord("k", "v", headers))
+
+
+def run_and_delete_trial(simulation):
+    """Send the dead letters to ``staging``, and return the phase in which the ReplayJob has ended."""
+    redrive = {"format": "Connect", "topics": [{"origin": "orders", "target": "staging"}], "onUnroutable": "Skip"}
+    spec = {"mode": "Redrive", "source": {"topic": "letters"}, "redrive": redrive, "provenance": "Headers"}
+    attempt = simulation.workers.create("trial", spec)
+    simulation.wait(90)
+    phase = attempt.phase
+    assert simulation.workers.remove(attempt)
+    simulation.wait(30)
+    return phase
+
+
+def test_group_show_names_the_trial_that_took_the_dead_letters_after_it_is_deleted():
+    with Simulation([ExternalCluster, ReplayWorkers], 1) as simulation:
+        make_shop(simulation, "orders", "orders")
+        assert run_and_delete_trial(simulation) == "Completed"
+        shown = simulation.command("group", "show", "billing", "-n", "shop").stdout
+        assert "0 records are waiting in letters\nTaken by:      ReplayJob shop/trial, which sent 2 records to" in shown
+
+
+def test_unroutable_dead_letters_still_wait_when_their_redrive_is_applied_again():
+    with Simulation([ExternalCluster, ReplayWorkers], 1) as simulation:
+        make_shop(simulation, "orders", "payments")
+        assert [run_and_delete_trial(simulation) for _ in range(2)] == ["Completed", "AlreadyCompleted"]
+        assert "2 records are waiting" in simulation.command("group", "show", "billing", "-n", "shop").stdout

@@ -696,6 +696,12 @@ spec:
                       format: int64
                     type: object
                     description: By partition, the first offset that no completed Redrive has read.
+                  redrivenBy:
+                    items:
+                      type: string
+                    type: array
+                    description: 'The latest completed Redrives that took dead letters, each with the topics that it sent
+                      them to: three at most, the newest first.'
                   starts:
                     items:
                       type: integer

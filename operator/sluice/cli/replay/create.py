@@ -19,14 +19,7 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output
-from sluice.cli.replay.prompts import (
-    ask_offset_or_time,
-    has_offset,
-    may_copy_again,
-    may_repeat,
-    may_skip,
-    print_other_targets,
-)
+from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_create, print_other_targets
 from sluice.kube.client import Kube
 from sluice.plan.bounds import (
     EARLIEST,
@@ -102,8 +95,8 @@ def run_create(
     """Create a ReplayJob, or print its manifest; return the exit code.
 
     The code is 2 if a number may be an offset or a time, and there is no terminal to ask on. With ``yes``, a Rewind may
-    skip records and another replay may write records a second time, without a prompt. ``has_warned``: the caller has
-    said that a Redrive's dead letters go to other topics.
+    skip records and another replay may write records a second time, without a prompt. ``has_warned``: the caller
+    prints the plan's warnings.
     """
     if refusal := describe_bad_name("ReplayJob", request.name):
         return print_failure(refusal)
@@ -114,7 +107,7 @@ def run_create(
         body["metadata"]["namespace"] = namespace or current_namespace(context)
         if not has_warned:
             print_other_targets(ReplayJobSpec.model_validate(body["spec"]))
-        return asyncio.run(_create(request, body, context, yes=yes))
+        return asyncio.run(_create(request, body, context, yes=yes, has_warned=has_warned))
     request = _with_bounds(
         request, {flag: ask_offset_or_time(flag, offset, time) for flag, offset, time in _ambiguous_bounds(request)}
     )
@@ -139,7 +132,9 @@ async def _with_group(kube: Kube, request: ReplayFlags, namespace: str) -> Repla
     return replace(request, redrive=str(form), topics=request.topics or tuple(group.spec.topics))
 
 
-async def _create(request: ReplayFlags, body: dict[str, Any], context: str | None, *, yes: bool) -> int:
+async def _create(
+    request: ReplayFlags, body: dict[str, Any], context: str | None, *, yes: bool, has_warned: bool
+) -> int:
     async with open_kubernetes(context) as kube:
         answers = {
             flag: ask_offset_or_time(flag, offset, time)
@@ -149,10 +144,7 @@ async def _create(request: ReplayFlags, body: dict[str, Any], context: str | Non
         request = _with_bounds(request, answers)
         body["spec"] = _validated_body(request)["spec"]
         _print_bound_times(request, body)
-        if _may_skip_records(body["spec"]) and not yes and not await may_skip(kube, body):
-            return 1
-        may_go_on = may_copy_again if request.redrive is None else may_repeat
-        if request.rewind is None and not (yes or request.dry_run or await may_go_on(kube, body)):
+        if not (yes or request.dry_run or await may_create(kube, body, has_warned=has_warned)):
             return 1
         await kube.create(body)
     there = f"{request.name} -n {body['metadata']['namespace']}"
@@ -193,15 +185,6 @@ def _print_bound_times(request: ReplayFlags, body: Mapping[str, Any]) -> None:
     for end, text in (("from", request.start), ("to", request.end)):
         if explanation := describe_bound_time(f"--{end}", text, bounds.get(end) or {}):
             typer.echo(explanation, err=True)
-
-
-def _may_skip_records(spec: Mapping[str, Any]) -> bool:
-    """Whether this is a Rewind that may move positions ahead, past records that nobody has read."""
-    rewind = spec.get("rewind")
-    if rewind is None or spec.get("dryRun") or rewind.get("onlyBack"):
-        return False
-    to = rewind["to"]
-    return bool(to.get("at") != EARLIEST and to.get("shift", 1) > 0)
 
 
 def replay_manifest(request: ReplayFlags) -> dict[str, Any]:

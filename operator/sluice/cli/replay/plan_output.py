@@ -50,11 +50,7 @@ def run_plan(name: str, namespace: str | None, context: str | None, output: str 
 def print_plan(job: ReplayJob) -> int:
     """Print a replay's plan for people; return exit code 1 if it has none yet."""
     if job.status.rewind is not None:
-        lines = list(rewind_lines(job.spec.rewind.group, job.status.rewind))
-        if seconds := job.spec.rewind.wait_for_inactive_seconds:  # the operator advises waiting even then
-            waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop them"
-            lines = [re.sub("stop the members first, or set .*", waits, line) for line in lines]
-        print_lines(*lines)
+        print_lines(*(_reword_wait(job, line) for line in rewind_lines(job.spec.rewind.group, job.status.rewind)))
         print_table(rewind_table(job.status.rewind))
         return 0
     if job.status.plan is None:
@@ -66,6 +62,20 @@ def print_plan(job: ReplayJob) -> int:
         print_lines(*estimate_lines(expected))
         print_table(sample_table(expected))
     return 0
+
+
+def list_plan_warnings(job: ReplayJob) -> list[str]:
+    """The warnings of a replay's plan, whatever its mode; empty while it has no plan."""
+    plan = job.status.rewind or job.status.plan
+    return [_reword_wait(job, warning) for warning in plan.warnings] if plan else []
+
+
+def _reword_wait(job: ReplayJob, line: str) -> str:
+    """The operator advises a Rewind to wait for the group's members, even if it does so already."""
+    if job.status.rewind is None or not (seconds := job.spec.rewind.wait_for_inactive_seconds):
+        return line
+    waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop them"
+    return re.sub("stop the members first, or set .*", waits, line)
 
 
 def print_lines(*lines: str) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 import typer
@@ -19,11 +19,11 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec
 from sluice.cli.kubectl_flags import fail, is_interactive
 from sluice.cli.kubernetes import get_resource
-from sluice.cli.replay.plan_output import describe_ready, rewind_lines
+from sluice.cli.replay.plan_output import describe_ready, list_plan_warnings, rewind_lines
 from sluice.cli.replay.watch import is_finished_dry_run
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.bounds import OFFSET, WAITING
+from sluice.plan.bounds import EARLIEST, OFFSET, WAITING
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
 
@@ -92,15 +92,45 @@ def ask_offset_or_time(flag: str, number: int, meant: str) -> str:
     return meant if typer.confirm(f"Is the time {meant} meant?", default=None, err=True) else offset
 
 
-async def may_skip(kube: Kube, body: Mapping[str, Any]) -> bool:
-    """Whether to create a Rewind: yes if a dry run shows that it skips no records, otherwise if the user agrees."""
-    job = await plan_dry_run(kube, body)
-    rewind = job.status.rewind
-    if rewind is None and job.status.phase in ENDED:
-        return True  # it is refused, and so will be the Rewind itself: its condition says why
-    if rewind is not None and not (rewind.forward if rewind.skipped is None else rewind.skipped):
+async def may_create(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -> bool:
+    """Whether to create a replay. It prints the warnings of a dry run's plan, and asks before skips and repeats.
+
+    A script gets a dry run only if the result can keep the replay from being created. ``has_warned``: the caller
+    prints the warnings.
+    """
+    spec = body["spec"]
+    may_skip, is_redrive = _may_skip_records(spec), spec.get("mode") == Mode.REDRIVE
+    if not (may_skip or is_redrive or (is_interactive() and not has_warned)):
         return True
-    name = body["metadata"]["name"]
+    job = await plan_dry_run(kube, body, whole=spec.get("mode", Mode.COPY) == Mode.COPY)
+    if may_skip and _is_skipping(job):
+        return _confirm_skips(job, body)  # which shows the whole plan
+    if not has_warned:
+        # Repeats come with their question, and `print_other_targets` needs no plan.
+        elsewhere = {*(find_repeats(job.status.plan) if job.status.plan else ()), *warn_of_other_targets(job.spec)}
+        print_warnings(warning for warning in list_plan_warnings(job) if warning not in elsewhere)
+    return _confirm_dead_letters(job, body) if is_redrive else _confirm_repeats(job, body)
+
+
+def _may_skip_records(spec: Mapping[str, Any]) -> bool:
+    """Whether this is a Rewind that may move positions ahead, past records that nobody has read."""
+    rewind = spec.get("rewind")
+    if rewind is None or rewind.get("onlyBack"):
+        return False
+    to = rewind["to"]
+    return bool(to.get("at") != EARLIEST and to.get("shift", 1) > 0)
+
+
+def _is_skipping(job: ReplayJob) -> bool:
+    """Whether a Rewind's dry run skips records, or can't tell."""
+    if (rewind := job.status.rewind) is None:
+        return job.status.phase not in ENDED  # if it is refused, so will be the Rewind itself: its condition says why
+    return bool(rewind.forward if rewind.skipped is None else rewind.skipped)
+
+
+def _confirm_skips(job: ReplayJob, body: Mapping[str, Any]) -> bool:
+    """Whether the user agrees to a Rewind that may skip records."""
+    rewind, name = job.status.rewind, body["metadata"]["name"]
     if rewind is None:
         typer.echo(f"{name}: Sluice can't tell whether the group would skip records: {describe_ready(job)}", err=True)
     else:
@@ -116,15 +146,20 @@ async def may_skip(kube: Kube, body: Mapping[str, Any]) -> bool:
     return False
 
 
-def print_other_targets(spec: ReplayJobSpec) -> None:
-    """Warn if a Redrive uses up dead letters without sending them back."""
-    for warning in warn_of_other_targets(spec):
+def print_warnings(warnings: Iterable[str]) -> None:
+    """Print warnings of a plan to stderr."""
+    for warning in warnings:
         typer.echo(f"warning: {warning}", err=True)
 
 
-async def may_repeat(kube: Kube, body: Mapping[str, Any]) -> bool:
+def print_other_targets(spec: ReplayJobSpec) -> None:
+    """Warn if a Redrive uses up dead letters without sending them back."""
+    print_warnings(warn_of_other_targets(spec))
+
+
+def _confirm_dead_letters(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     """Whether to create a Redrive: yes if it sends no dead letter a second time, otherwise if the user agrees."""
-    job, spec, name = await plan_dry_run(kube, body), body["spec"], body["metadata"]["name"]
+    spec, name = body["spec"], body["metadata"]["name"]
     waiting = spec["source"]["range"]["from"].get("at") == WAITING
     if job.status.plan is None:
         if waiting or job.status.phase in ENDED:
@@ -147,12 +182,9 @@ async def may_repeat(kube: Kube, body: Mapping[str, Any]) -> bool:
     return False
 
 
-async def may_copy_again(kube: Kube, body: Mapping[str, Any]) -> bool:
-    """Whether to create a copy: on a terminal, only if the user agrees to records that other replays have copied."""
-    if not is_interactive():
-        return True
-    plan = (await plan_dry_run(kube, body, whole=True)).status.plan
-    lines = find_repeats(plan) if plan else []
+def _confirm_repeats(job: ReplayJob, body: Mapping[str, Any]) -> bool:
+    """Whether to create a copy: only if the user agrees to records that other replays have copied."""
+    lines = find_repeats(job.status.plan) if job.status.plan else []
     for line in lines:
         typer.echo(f"{body['metadata']['name']}: {line}", err=True)
     return not lines or typer.confirm("Create it?", err=True)

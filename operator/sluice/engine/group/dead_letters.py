@@ -14,7 +14,7 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersReport, DeadLettersStatus
 from sluice.api.group_lag import REPORT_ANNOTATION
-from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.objects import Body, ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.lag_reporting import metric_labels
 from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
@@ -31,6 +31,7 @@ from sluice.kafka.records.records import each_record, headers_of
 from sluice.plan.group import dead_letters
 from sluice.plan.group.dead_letters import (
     HOUR_SECONDS,
+    MOST_TAKERS,
     EndsAtTime,
     RedrivenSpan,
     WaitingLetters,
@@ -82,6 +83,7 @@ class _Topics:
     starts: ResultsByKey[TopicPartition, int]
     ends: ResultsByKey[TopicPartition, int]
     spans: Mapping[str, Sequence[RedrivenSpan]]
+    jobs: Sequence[Body]
 
     def of(self, name: str) -> tuple[TopicDescription, Ranges]:
         """The topic's description and its partitions' offset ranges; raises the error if any couldn't be read."""
@@ -142,7 +144,7 @@ class DeadLettersStep(GroupStep):
             scan.admin.each_latest_offset(places, described.found),
         )
         jobs = self._context.index.of_cluster(scan.cluster.key, "ReplayJob")
-        return _Topics(described, starts, ends, dead_letters.redriven_spans(jobs))
+        return _Topics(described, starts, ends, dead_letters.redriven_spans(jobs), jobs)
 
     async def _report(
         self, scan: GroupScan, observed: ObservedGroup, letters: DeadLetters, topics: _Topics
@@ -158,6 +160,10 @@ class DeadLettersStep(GroupStep):
         starts = {number: ends.start for number, ends in ranges.items()}
         redriven = dead_letters.redriven_offsets(known, topics.spans.get(topic.id, ()), starts)
         left = {n: PartitionEnds(min(end, redriven.get(n, start)), end) for n, (start, end) in ranges.items()}
+        takers = before.redriven_by or []
+        if new := {number: offset for number, offset in redriven.items() if offset != known.get(number)}:
+            passed = {number: max(start, known.get(number, 0)) for number, start in starts.items()}
+            takers = [*dead_letters.list_takers(topics.jobs, topic.id, passed, new), *takers][:MOST_TAKERS]
         unread = await _read_times(scan, memory, topic, left)
         waiting = await _count_waiting(scan, memory, topic, left)
         reasons, unshown = (None, unread) if unread else await self._reasons(scan, group, memory, topic, left)
@@ -173,6 +179,7 @@ class DeadLettersStep(GroupStep):
             starts=[start for _, start in sorted(starts.items())],
             deleted=deleted or before.deleted,
             redriven={str(number): offset for number, offset in sorted(redriven.items())} or None,
+            redriven_by=takers if redriven and takers else None,
             oldest=_oldest(memory) if waiting.records else None,
             reasons=reasons or None,
             report=_answer(group, before, waiting),

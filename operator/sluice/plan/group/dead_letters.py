@@ -13,6 +13,7 @@ from sluice.api.group_dead_letters import DeadLetters
 from sluice.api.objects import Cluster
 from sluice.api.replay import Mode, ReplayPhase
 from sluice.api.replay_range import From
+from sluice.api.replay_redrive import OnUnroutable
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.api.retention_status import Finding
 from sluice.plan.group.lag import BatchTime, Lag, PartitionEnds
@@ -20,7 +21,7 @@ from sluice.plan.offset_at_time import is_dated
 from sluice.plan.record_redaction import strip_record_text
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.tenant.used_names import NameKind, UsedName
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, join_some
 from sluice.plan.times import format_time
 
 HOUR_SECONDS: Final = 3600.0
@@ -31,6 +32,8 @@ LEFT_UNROUTABLE: Final = "dead letters before the start weren't sent"
 
 Offsets = Mapping[int, int]
 """An offset in each partition of one topic."""
+MOST_TAKERS: Final = 3
+"""Redrives that are named as having taken dead letters."""
 MOST_REASONS: Final = 5
 LONGEST_REASON: Final = 160
 NO_REASON: Final = "(no reason in its headers)"
@@ -75,7 +78,9 @@ def redriven_spans(jobs: Iterable[Mapping[str, Any]]) -> dict[str, list[Redriven
         selects = spec.get("select") or spec.get("excludeReplayed")
         if spec.get("dryRun") or _by_time(plan) or (selects and progress.get("filtered", not progress)):
             continue
-        if progress.get("unroutable"):  # another Redrive may still send them
+        # Another Redrive may still send unroutable dead letters. A ReplayJob that was applied again has no counts.
+        skips = (spec.get("redrive") or {}).get("onUnroutable") == OnUnroutable.SKIP
+        if progress.get("unroutable", skips and not progress):
             continue
         from_first = _leaves_none_before(spec, plan)
         spans.setdefault(plan["sourceTopicId"], []).extend(
@@ -104,6 +109,32 @@ def redriven_offsets(before: Offsets, spans: Iterable[RedrivenSpan], starts: Off
         if partition in starts and start <= max(reached.get(partition, 0), starts[partition]):
             reached[partition] = max(reached.get(partition, 0), end)
     return {partition: offset for partition, offset in reached.items() if offset > starts.get(partition, 0)}
+
+
+def list_takers(jobs: Iterable[Mapping[str, Any]], topic_id: str, before: Offsets, redriven: Offsets) -> list[str]:
+    """The latest Redrives that have ended the waiting between the offsets ``before`` and ``redriven``, in words."""
+    takers = []
+    for body in jobs:
+        if not redriven_spans([body]).get(topic_id):
+            continue
+        name, status = "{namespace}/{name}".format_map(body["metadata"]), body["status"]
+        if any(
+            max(part["start"], before.get(part["partition"], 0)) < part["end"] <= redriven.get(part["partition"], 0)
+            for part in status["plan"]["partitions"]
+        ):
+            # A ReplayJob that was applied again has neither the counts nor the time of its run.
+            progress, ended = status.get("progress"), status.get("completionTime")
+            targets = [route["target"] for route in status["plan"].get("destinations") or ()]
+            records = progress.get("records", 0) if progress else None
+            text = describe_taker(name, targets, records, f"by {ended}" if progress and ended else "")
+            takers.append((ended or "", text))
+    return [text for _, text in sorted(takers, reverse=True)[:MOST_TAKERS]]
+
+
+def describe_taker(name: str, targets: Iterable[str], records: int | None, when: str) -> str:
+    """A Redrive that has taken dead letters, for messages. ``records`` is None if their number isn't known."""
+    sent = "records" if records is None else format_count(records, "record")
+    return f"ReplayJob {name}, which sent {sent} to {join_some(sorted(set(targets)))} {when}".rstrip()
 
 
 def count_deleted_unread(former: Offsets, before: Offsets, spans: Iterable[RedrivenSpan], starts: Offsets) -> int:

@@ -40,6 +40,8 @@ class Operator:
     """Whether an earlier replay has copied the range."""
     sent_by: tuple[str, str | None] = ("last-week", None)
     """Name and runId of the Redrive that has sent dead letters before."""
+    warnings: tuple[str, ...] = ()
+    """Further warnings of each plan."""
     objects: dict[str, dict[str, Any]] = field(default_factory=dict)
 
     @property
@@ -72,6 +74,7 @@ class Operator:
             if repeats and self.sent_by != (name, spec.get("runId")):
                 again = "copied 12 of these offsets to sales by then: this replay copies them again"
                 plan["warnings"] = [f"ReplayJob n/{self.sent_by[0]} {again}"]
+            plan["warnings"] = [*plan.get("warnings", ()), *self.warnings]
             return {"phase": "Planned", "plan": plan}
         place = TopicPartition("sales", 0)
         topics = {"sales": TopicDescription("sales", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))}
@@ -85,6 +88,7 @@ class Operator:
         observed = RewindInput(group, (), committed, topics, bounds)
         plan_ = plan_rewind(Rewind.model_validate(spec["rewind"]), "look", observed, NOW).plan
         assert plan_ is not None
+        plan_ = replace(plan_, warnings=(*plan_.warnings, *self.warnings))
         return {"phase": "Planned", "rewind": rewind_status(plan_, snapshot=False).manifest()}
 
 
@@ -306,3 +310,23 @@ def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
 def test_a_copy_can_choose_partitions_by_key() -> None:
     assert yaml.safe_load(run(f"{COPY} 6h --by-key -o yaml").stdout)["spec"]["target"]["partitioning"] == "ByKey"
     assert "--by-key works only for a copy" in run(f"{REWIND} 6h --by-key -o yaml").stderr
+
+
+@pytest.mark.parametrize(
+    ("command", "in_scripts"),
+    [
+        (f"{COPY} 6h", False),
+        (f"{REWIND} Earliest", False),
+        (f"{REWIND} 9h --only-back", False),
+        (f"{REWIND} 100", True),
+        (f"{REWIND} 9h", True),
+        (REDRIVE, True),
+    ],
+)
+def test_each_mode_prints_the_warnings_of_its_plan_once(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch, command: str, in_scripts: bool
+) -> None:
+    operator.warnings = ("something is left out",)
+    assert run(command).stderr.count("warning: something is left out\n") == in_scripts
+    result = typed(monkeypatch, command, "y")
+    assert (result.exit_code, result.stderr.count("warning: something is left out\n")) == (0, 1)

@@ -193,3 +193,16 @@ def test_deleted_dead_letters_are_lost_unless_a_redrive_has_read_them():
     assert count_deleted_unread({0: 0}, {}, [RedrivenSpan(0, 0, 10)], {0: 10}) == 0
     assert count_deleted_unread({0: 0}, {0: 4}, [], {0: 10}) == 6
     assert count_deleted_unread({0: 10}, {}, [], {0: 10, 1: 3}) == 3
+
+
+def test_only_redrives_that_took_dead_letters_are_named_and_the_newest_first() -> None:
+    def redrive(start: int, end: int, phase: str = "Completed") -> Any:
+        partitions, routes = [{"partition": 0, "start": start, "end": end}], [{"target": f"to-{start}"}]
+        plan = {"sourceTopicId": "id", "partitions": partitions, "destinations": routes}
+        counts = {"progress": {"records": end - start}} if phase == "Completed" else {}
+        return body("ReplayJob", REDRIVE, phase=phase, plan=plan, completionTime=f"T{start}", **counts)
+
+    jobs = [redrive(0, 2), redrive(2, 4, "AlreadyCompleted"), redrive(4, 6), redrive(6, 6), redrive(8, 9)]
+    named = dead_letters.list_takers(jobs, "id", {0: 2}, {0: 6})
+    assert [text.partition(" which ")[2] for text in named] == ["sent 2 records to to-4 by T4", "sent records to to-2"]
+    assert dead_letters.list_takers(jobs, "another id", {}, {0: 6}) == []

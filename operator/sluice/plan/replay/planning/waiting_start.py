@@ -11,13 +11,13 @@ from typing import Final
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
-from sluice.plan.group.dead_letters import LEFT_UNROUTABLE
+from sluice.plan.group.dead_letters import LEFT_UNROUTABLE, MOST_TAKERS, describe_taker
 from sluice.plan.replay.planning.earlier_replays import CopiedRange, EarlierReplay
-from sluice.plan.text import format_count, join_some
+from sluice.plan.start_warnings import DELETED
+from sluice.plan.text import format_count
 
 _TAKEN: Final = "the dead letters were taken by "
 """Identifies the warning of a plan that has found none waiting."""
-_MOST_NAMED: Final = 3
 
 
 class WaitingStart:
@@ -50,7 +50,7 @@ class WaitingStart:
             return
         done = [span for span in self._keep_own_partitions(other.done) if span.since is None and span.until is None]
         if any(span.end > self._firsts[span.place[1]] for span in done):
-            self._takers = sorted([*self._takers, (other.at, _describe_taker(other))], reverse=True)[:_MOST_NAMED]
+            self._takers = sorted([*self._takers, (other.at, _describe_taker(other))], reverse=True)[:MOST_TAKERS]
             self._taker_count += 1
             if other.counts.unroutable:
                 self._left_unroutable = max(self._left_unroutable or ("", ""), (other.at, other.name))
@@ -99,10 +99,13 @@ class WaitingStart:
 
 
 def _describe_taker(other: EarlierReplay) -> str:
-    targets = join_some(sorted({route.target for route in other.plan.destinations or ()}))
-    return (
-        f"ReplayJob {other.name}, which sent {format_count(other.counts.records, 'record')} to {targets} {other.when}"
-    )
+    targets = [route.target for route in other.plan.destinations or ()]
+    return describe_taker(other.name, targets, other.counts.records, other.when)
+
+
+def list_unsent_warnings(plan: ReplayPlan) -> list[str]:
+    """The warnings about dead letters that no Redrive has sent, and that this one doesn't send either."""
+    return [warning for warning in plan.warnings if LEFT_UNROUTABLE in warning or DELETED in warning]
 
 
 def name_takers(plan: ReplayPlan) -> str | None:
