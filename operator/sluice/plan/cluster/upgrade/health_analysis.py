@@ -34,12 +34,17 @@ def track_upgraded_nodes(
     *,
     is_soaking: bool = False,
 ) -> list[UpgradedNode]:
-    """Update the status records of the upgraded ones among ``members``, in the order of their upgrades."""
+    """Update the status records of the upgraded ones among ``members``, in the order of their upgrades.
+
+    Idle nodes that nothing waits for follow, if they have been ready with the new revision: that must not be forgotten,
+    or the revision would be blamed for their lost machines.
+    """
     before = {(node.id, node.since): node for node in known}
+    places = {member.node.id: place for place, member in enumerate(sort_upgraded(members))}
     tracked = [
         (member, before.get((member.node.id, since)) or UpgradedNode(id=member.node.id, since=since))
-        for member in sort_upgraded(members)
-        if member.since is not None
+        for member in sorted(members, key=lambda member: places.get(member.node.id, 0))
+        if member.since is not None and not member.rolling_back
         for since in (format_time(member.since),)
     ]
     started = {
@@ -49,11 +54,14 @@ def track_upgraded_nodes(
     }
     behind = _count_lag(members, kafka)
     around = Surroundings(members, kafka, started, behind, is_soaking)
-    return [
+    watched = [
         # A stale pod isn't of the new revision yet.
         node if member.node.why_stale is not None else _track_node(member, node, around, behind[node.id], policy, now)
         for member, node in tracked
+        if node.id in places
     ]
+    idle = [node for _, node in tracked if node.id in started and node.id not in places]
+    return [*watched, *(UpgradedNode(id=node.id, since=node.since, was_ready=True) for node in idle)]
 
 
 def _track_node(
@@ -102,10 +110,10 @@ def reset_interruptions(nodes: Iterable[UpgradedNode]) -> list[UpgradedNode]:
 def list_health_objections(
     upgraded: Sequence[UpgradeNode], nodes: Sequence[UpgradedNode], policy: Upgrade, now: datetime
 ) -> list[str]:
-    """Objections to the upgrade from the upgraded nodes' health; ``nodes``: their records, in the same order."""
+    """Objections to the upgrade from the upgraded nodes' health; ``nodes``: their records."""
     return [
         why
-        for member, node in zip(upgraded, nodes, strict=True)
+        for member, node in _pair_with_records(upgraded, nodes)
         if member.node.why_stale is None and (why := _describe_objection(member, node, policy, now))
     ]
 
@@ -120,11 +128,18 @@ def describe_lagging_nodes(
             f"{member.node.name} is ready, but didn't catch up with the other nodes within "
             f"{policy.progress_deadline_seconds} s"
         )
-        for member, node in zip(upgraded, nodes, strict=True)
+        for member, node in _pair_with_records(upgraded, nodes)
         if member.ready and node.behind_since
         # A node that was away for hours has hours of records to copy, perhaps of a single partition.
         if now - datetime.fromisoformat(node.behind_since) > deadline + _time_away(member)
     ]
+
+
+def _pair_with_records(
+    upgraded: Sequence[UpgradeNode], nodes: Sequence[UpgradedNode]
+) -> list[tuple[UpgradeNode, UpgradedNode]]:
+    by_id = {node.id: node for node in nodes}
+    return [(member, by_id[member.node.id]) for member in upgraded]
 
 
 def _time_away(member: UpgradeNode) -> timedelta:

@@ -84,9 +84,13 @@ def sort_upgraded(members: Sequence[UpgradeNode]) -> list[UpgradeNode]:
 
 
 def _is_excused(member: UpgradeNode) -> bool:
-    """Whether a node is idle, and the target isn't why: it was down before, or the target can't cause its obstacle."""
+    """Whether a node is idle, and the target isn't why.
+
+    It was down before, the target can't cause its obstacle, or it came back from its restart and lost its place later.
+    """
     elsewhere = member.obstacle is not None and member.obstacle not in member.possible_obstacles
-    return member.node.idle and (elsewhere or not member.worked)
+    lost_place = member.obstacle is Obstacle.PLACEMENT and not member.node.restarting
+    return member.node.idle and (elsewhere or lost_place or not member.worked)
 
 
 def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode], policy: Upgrade) -> int:

@@ -12,7 +12,7 @@ from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.obstacles import Obstacle
 from sluice.plan.cluster.upgrade.steps import SoakNodes
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
-from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet
+from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet, Played
 
 UNMEASURED = {"measured": {0: WELL}}
 
@@ -257,6 +257,37 @@ def test_larger_pods_are_not_why_a_zone_is_lost_in_which_every_other_node_is_upg
     for node in fleet.order:
         fleet.nodes[node].trouble = "no machine has room"
     assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def with_larger_pods_on_two_nodes() -> tuple[Fleet, Played, Played]:
+    """The first of the two nodes has been ready with the change, and the second has just been restarted."""
+    fleet = Fleet(["cb"] * 5, possible=frozenset({Obstacle.PLACEMENT}))
+    while len(fleet.order) < 2:
+        fleet.look()
+    return fleet, *(fleet.nodes[node] for node in fleet.order)
+
+
+def test_larger_pods_are_still_not_why_a_zone_is_lost_when_its_other_node_has_been_replaced() -> None:
+    fleet, first, second = with_larger_pods_on_two_nodes()
+    first.trouble, second.trouble = "its machine is lost", "no machine has room"
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    first.idle = True
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_larger_pods_are_not_why_a_replaced_node_finds_no_machine_once_its_dead_one_is_deleted() -> None:
+    fleet, first, _ = with_larger_pods_on_two_nodes()
+    first.trouble, first.idle, fleet.window = "its machine is lost", True, UNMEASURED
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    first.trouble = "no machine has room"
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_an_upgrade_to_larger_pods_goes_on_without_a_replaced_node_that_has_run_with_them() -> None:
+    fleet, first, _ = with_larger_pods_on_two_nodes()
+    first.trouble, first.idle = "no machine has room", True
+    fleet.play(UpgradePhase.COMPLETE)
+    assert [node.restarted for node in fleet.nodes] == [1] * 5
 
 
 def test_an_image_that_another_node_runs_is_not_at_fault_when_the_registry_fails() -> None:
