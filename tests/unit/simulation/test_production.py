@@ -30,3 +30,18 @@ def test_kafka_is_still_managed_while_the_pool_that_replaces_all_brokers_cannot_
         simulation.apply(*topic, {"clusterRef": {"name": CLUSTER.name}})
         simulation.cluster.wait(time="30s")
         assert simulation.is_ready(topic)
+
+
+def test_a_former_pool_keeps_its_replicas_in_a_zone_in_which_the_new_pool_cannot_start():
+    with story("production", 3) as simulation:
+        kafka, nodes = simulation.kafka, simulation.cluster.nodes
+        nodes.without_machine.add(202)
+        simulation.changes.replace_pool()
+        for _ in range(2):
+            simulation.cluster.wait(time="2h")
+        for partition in kafka.topics["orders"].partitions:
+            assert len({kafka.brokers[one].rack for one in partition.replicas}) == 3
+        assert len(simulation.cluster.list_brokers()) == 3, "the former brokers of the other zones are removed"
+        assert "fewer racks" in simulation.get_condition(CLUSTER)["message"]
+        nodes.without_machine.clear()
+        nodes.play_soon()

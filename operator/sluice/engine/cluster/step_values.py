@@ -336,7 +336,7 @@ class NodeDecision:
     def delays_evictions(self, kafka: KafkaView) -> bool:
         """Whether evictions wait: for the step that follows a record at once, or for a cold or fenced broker.
 
-        They also wait while no broker of the spec is ready, since Kafka isn't asked about the other nodes then.
+        They also wait while no broker is ready, since Kafka isn't asked about the other nodes then.
         """
         awaited = kafka.fenced - {node.id for node in self.view.nodes if node.idle}
         asked = kafka.description is not None or bool(kafka.unreachable)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from itertools import islice
 from math import ceil, floor
@@ -58,6 +58,7 @@ class PlacementBrokers:
         new: staying brokers that are to be filled with their share of replicas.
         returned: former placements of brokers that were gone, which they get back.
         repair_racks: all partitions that are on too few racks are to be moved, as in a rebalance.
+        draining: leaving brokers that still work, or are expected back in a moment.
     """
 
     staying: frozenset[int]
@@ -68,6 +69,7 @@ class PlacementBrokers:
     returned: Mapping[int, Placements] = field(default_factory=dict)
     disks: DiskSizes = field(default_factory=DiskSizes)
     repair_racks: bool = False
+    draining: frozenset[int] = frozenset()
 
     def count_missing_racks(self, replicas: Placement) -> int:
         """The number of further racks that a partition with these replicas could be on.
@@ -90,6 +92,12 @@ class PlacementBrokers:
         racks, _ = self._known_racks
         settled = {rack for broker, rack in racks.items() if broker not in self.new and broker not in self.returned}
         return not settled.issuperset(racks.values())
+
+    @cached_property
+    def last_in_rack(self) -> frozenset[int]:
+        """The draining brokers in racks whose staying brokers are all gone, as when a new pool can't start there."""
+        lacking = set(map(self.rack, self.staying)) - set(map(self.rack, self.staying - self.gone))
+        return frozenset(broker for broker in self.draining if self.rack(broker) in lacking)
 
     def count_racks(self, replicas: Iterable[int]) -> int:
         """The number of racks that these replicas are on."""
@@ -130,6 +138,16 @@ class ReplicaMoves:
     unspread: Sequence[TopicPartition] = ()
 
 
+@dataclass(frozen=True)
+class _RackRepairs:
+    """The part of `ReplicaMoves` that spreads partitions. ``cramped`` has the broker that lacks room for each."""
+
+    begin: Placements = field(default_factory=dict)
+    left: int = 0
+    cramped: Mapping[TopicPartition, int] = field(default_factory=dict)
+    unspread: Sequence[TopicPartition] = ()
+
+
 def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers, most: int) -> ReplicaMoves:
     """Plan up to ``most`` moves: off leaving or gone brokers, back to returned ones, to more racks, to new brokers.
 
@@ -138,19 +156,24 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
     loads = _BrokerLoads(partitions, brokers)
     begin: dict[TopicPartition, Placement] = {}
     stuck, cramped = [], []
+    without_successors: set[tuple[Placement, bool]] = set()
     usable = brokers.staying - brokers.gone
     losing = [part for part in partitions if not usable.issuperset(part.replicas) and brokers.to_move(part)]
     for partition in sorted(losing, key=lambda part: (len(set(part.replicas) & brokers.serving), part.name)):
         if partition.moving or len(begin) >= most:
             continue
-        replicas = loads.with_successors(partition)
-        if replicas == partition.replicas and partition.free and loads.lacks_room(partition):
-            cramped.append(partition.name)
-        elif replicas == partition.replicas or not partition.free:
+        # Many partitions have the same brokers. If one can't move even with room, the others can't either.
+        alike = partition.replicas, partition.name.topic == PROBE_TOPIC
+        if not partition.free or alike in without_successors:
             stuck.append(partition.name)
-        else:
+        elif (replicas := loads.with_successors(partition)) != partition.replicas:
             begin[partition.name] = replicas
             loads.move(partition, replicas)
+        elif loads.lacks_room(partition):
+            cramped.append(partition.name)
+        else:
+            stuck.append(partition.name)
+            without_successors.add(alike)
     left = len(losing) - len(stuck) - len(cramped)
     evacuates = left > 0
 
@@ -174,10 +197,16 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
         else:  # it would get back whatever it gave to a new broker, again and again
             loads.pin(broker, before)
 
-    repairs = _plan_rack_repairs(partitions, brokers, loads, begin, most)
+    repairs = _RackRepairs()
+    if brokers.repair_racks:
+        repairs = _plan_rack_repairs(partitions, brokers, loads, begin, most)
+    elif brokers.has_arriving_rack():  # nobody has asked to wait for the repairs that aren't possible now
+        repairs = replace(_plan_rack_repairs(partitions, brokers, loads, begin, most), cramped={}, unspread=())
     begin |= repairs.begin
     left += repairs.left
-    cramped += repairs.cramped
+    for name, taker in repairs.cramped.items():
+        loads.room.note_lack(taker, name)
+        cramped.append(name)
     if repairs.left or (evacuates and brokers.has_arriving_rack()):  # the repairs would end with the transfer
         restored.clear()
 
@@ -199,18 +228,15 @@ def _plan_rack_repairs(
     loads: _BrokerLoads,
     planned: Placements,
     most: int,
-) -> ReplicaMoves:
+) -> _RackRepairs:
     """Moves that bring partitions onto as many racks as possible, in addition to the ``planned`` ones.
 
-    Partitions that lack the most racks go first. A rack that arrives causes these moves too, but only those that are
-    possible now: unlike in a rebalance, nobody has asked to wait for the others.
+    Partitions that lack the most racks go first.
     """
-    if not (brokers.repair_racks or brokers.has_arriving_rack()):
-        return ReplicaMoves({})
     count_missing = cache(brokers.count_missing_racks)
     narrow = [part for part in partitions if count_missing(part.replicas) and part.name.topic != PROBE_TOPIC]
     begin: dict[TopicPartition, Placement] = {}
-    cramped, unspread = [], []
+    cramped, unspread = {}, []
     takers_by_racks: dict[frozenset[str], list[int]] = {}
     for partition in sorted(narrow, key=lambda part: -count_missing(part.replicas)):
         if len(planned) + len(begin) >= most:
@@ -223,16 +249,11 @@ def _plan_rack_repairs(
         if not takers or not partition.free:
             unspread.append(partition.name)
         elif not any(loads.room.fits(taker, partition.name) for taker in takers):
-            if brokers.repair_racks:
-                loads.room.note_lack(takers[0], partition.name)
-            cramped.append(partition.name)
+            cramped[partition.name] = takers[0]
         else:
             begin[partition.name] = loads.with_more_racks(partition)
             loads.move(partition, begin[partition.name])
-    left = len(narrow) - len(cramped) - len(unspread)
-    if not brokers.repair_racks:
-        return ReplicaMoves(begin, left)
-    return ReplicaMoves(begin, left, cramped=cramped, unspread=unspread)
+    return _RackRepairs(begin, len(narrow) - len(cramped) - len(unspread), cramped, unspread)
 
 
 def _returning_replicas(
@@ -246,14 +267,15 @@ def _returning_replicas(
         partition = partitions.get(name)
         if partition is None or broker in partition.replicas or len(partition.replicas) != len(original):
             continue
-        place = original.index(broker)
-        substitutes = [replica for replica in partition.replicas if replica not in original]
-        if not substitutes:
-            continue
-        substitute = partition.replicas[place] if partition.replicas[place] in substitutes else substitutes[0]
-        replicas = tuple(broker if replica == substitute else replica for replica in partition.replicas)
-        if brokers.count_racks(replicas) >= brokers.count_racks(partition.replicas):
-            yield name, replicas
+        # The broker in its position is the first choice. But a repair may have put its rack's replica elsewhere.
+        for substitute in (partition.replicas[original.index(broker)], *partition.replicas):
+            # A returned broker that is owed the replica too would take it back, again and again.
+            if substitute in original or name in brokers.returned.get(substitute, ()):
+                continue
+            replicas = tuple(broker if replica == substitute else replica for replica in partition.replicas)
+            if brokers.count_racks(replicas) >= brokers.count_racks(partition.replicas):
+                yield name, replicas
+                break
 
 
 class _BrokerLoads:
@@ -311,8 +333,19 @@ class _BrokerLoads:
 
         Preference: the rack with fewest replicas of the partition, a disk that isn't clearly fuller than others, fewest
         replicas of the topic, the lowest load. ``need_room``: only brokers with enough disk room are eligible.
+
+        A partition stays on as many racks as it has, unless a rack has no working broker left or leaves the spec.
         """
         brokers, losing = self._brokers, self._brokers.to_move(partition)
+        replicas = self._replace_replicas(partition, losing, need_room=need_room)
+        before, possible = brokers.count_racks(partition.replicas), self._usable_racks
+        if not brokers.last_in_rack.isdisjoint(losing) and brokers.count_racks(replicas) < before:
+            losing = [replica for replica in losing if replica not in brokers.last_in_rack]
+            replicas = self._replace_replicas(partition, losing, need_room=need_room)
+            possible += brokers.count_racks(brokers.last_in_rack.intersection(replicas))
+        return replicas if brokers.count_racks(replicas) >= min(before, possible) else partition.replicas
+
+    def _replace_replicas(self, partition: PlacedPartition, losing: Container[int], *, need_room: bool) -> Placement:
         replicas = list(partition.replicas)
         kept = [replica for replica in replicas if replica not in losing]
         for place, replica in enumerate(partition.replicas):
@@ -322,9 +355,7 @@ class _BrokerLoads:
             if takers := self.room.list_fitting(takers, partition.name) if need_room else takers:
                 replicas[place] = self._choose_successor(partition.name, takers, kept)
                 kept.append(replicas[place])
-        racks = brokers.count_racks(replicas)
-        is_spread = racks >= self._usable_racks or racks >= brokers.count_racks(partition.replicas)
-        return tuple(replicas) if is_spread else partition.replicas
+        return tuple(replicas)
 
     def _choose_successor(self, name: TopicPartition, takers: Sequence[int], kept: Iterable[int]) -> int:
         used = [self._brokers.rack(other) for other in kept]

@@ -6,10 +6,12 @@ Earlier steps are read back from Kafka, where Sluice's moves and throttles have 
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from sluice.api.reasons import Reason
+from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import Reassignment, TopicDescription, TopicPartition
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import throttles
@@ -17,6 +19,7 @@ from sluice.plan.replicas.broker_transfers import find_removal_problem
 from sluice.plan.replicas.disk_limit import find_overfilling_moves
 from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves
 from sluice.plan.replicas.moves import PlacedPartition, PlacementBrokers, Placements, ReplicaMoves, plan_moves
+from sluice.plan.replicas.replication_factor import Placement
 from sluice.plan.replicas.throttles import Lists
 from sluice.plan.text import name_items
 
@@ -144,6 +147,8 @@ def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPart
     )
     # Replicas that stay are already counted in the disks' free room.
     losing = [partition for partition in partitions if not brokers.serving.issuperset(partition.replicas)]
+    if _fits_in_groups(losing, brokers):
+        return None
     whole = plan_moves(losing, brokers, len(losing))
     theirs = {partition.name for partition in losing if not state.leaving.keys().isdisjoint(partition.replicas)}
     if theirs.isdisjoint(whole.cramped):
@@ -156,6 +161,23 @@ def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPart
     )
 
 
+def _fits_in_groups(losing: Sequence[PlacedPartition], brokers: PlacementBrokers) -> bool:
+    """Whether there is room even if all partitions with the same brokers move together, as one large partition.
+
+    That is usually so, and takes a tenth of the time of placing 100,000 partitions one by one, as for a whole pool.
+    """
+    groups: dict[tuple[frozenset[int], bool], PlacedPartition] = {}
+    sizes: dict[tuple[str, int], int] = defaultdict(int)
+    for partition in losing:
+        if partition.free and not partition.moving:
+            first = groups.setdefault((frozenset(partition.replicas), partition.name.topic == PROBE_TOPIC), partition)
+            sizes[first.name] += brokers.disks.size(partition.name)
+    disks = replace(brokers.disks, sizes=sizes)
+    moves = plan_moves(list(groups.values()), replace(brokers, disks=disks), len(groups))
+    settled = brokers.serving | brokers.last_in_rack
+    return not moves.cramped and all(map(settled.issuperset, moves.begin.values()))
+
+
 def _records(
     state: ObservedReplicas, brokers: PlacementBrokers, moves: ReplicaMoves, before: Placements
 ) -> dict[int, Placements]:
@@ -163,12 +185,26 @@ def _records(
     records: dict[int, Placements] = {}
     for broker in brokers.gone:
         if any(broker in before[name] for name in moves.begin):
-            known = state.records.get(broker, {})
+            own = {
+                name: replicas
+                for name, replicas in before.items()
+                if broker in replicas and not _is_stand_in(broker, name, replicas, state.records)
+            }
             # Earlier entries win: a replica list from the middle of a move also has the successors.
-            record = {**{name: replicas for name, replicas in before.items() if broker in replicas}, **known}
-            if record != known:
+            record = {**own, **state.records.get(broker, {})}
+            if record != state.records.get(broker):
                 records[broker] = record
     return records
+
+
+def _is_stand_in(broker: int, name: TopicPartition, replicas: Placement, records: Mapping[int, Placements]) -> bool:
+    """Whether a broker has a replica only in place of another broker, which is to get it back."""
+    place = replicas.index(broker)
+    return any(
+        other not in replicas and broker not in record[name] and record[name].index(other) == place
+        for other, record in records.items()
+        if name in record
+    )
 
 
 def _describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequence[str]) -> list[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -209,3 +210,10 @@ def test_no_plan_brings_a_disk_above_the_limit(
             )
             assert added == 0 or added <= known.left[broker], "also while nothing is deleted yet"
         now |= moves.begin
+
+
+@pytest.mark.parametrize(("gib", "is_refused"), [(1, False), (30, False), (45, True)])
+def test_a_pool_is_replaced_if_its_partitions_fit_together_or_one_by_one(gib: int, is_refused: bool) -> None:
+    placed = {TopicPartition("orders", n): (4, 5) for n in range(40)}
+    known = measure_disks(folders(placed, dict.fromkeys(placed, gib * GIB), 6), {}, 85)
+    assert (plan_reassignment(seen(placed, known, 4, 6), RATE).problem is not None) == is_refused

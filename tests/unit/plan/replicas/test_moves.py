@@ -151,3 +151,15 @@ def test_the_probe_keeps_its_partition_on_a_broker_that_is_down() -> None:
     probe = partitions((3, 0), topic=PROBE_TOPIC)
     assert not plan_moves(probe, brokers(4, 3, gone=frozenset({3})), MANY).begin
     assert plan_moves(probe, brokers(3), MANY).begin
+
+
+def test_a_leaving_broker_keeps_a_partition_in_a_rack_whose_staying_brokers_are_gone_for_as_long_as_it_works():
+    def plan(replicas, *, draining, away=()):
+        among = brokers(6, 4, 5, *away, racks="aabbccabc", gone=frozenset({4, 5}), draining=frozenset(draining))
+        return plan_moves(partitions(replicas), among, MANY)
+
+    assert list(plan((8, 6, 7), draining={6, 7, 8}).begin.values()) == [(8, 0, 2)]
+    assert plan((8, 0, 2), draining={8}).stuck
+    assert plan((8, 6, 7), draining={6, 7, 8}, away=(2, 3)).stuck, "nor does it lose a rack that is down for a moment"
+    assert list(plan((8, 0), draining={8}).begin.values()) == [(2, 0)], "two replicas need only two racks"
+    assert list(plan((8, 0, 2), draining=()).begin.values()) == [(1, 0, 2)]

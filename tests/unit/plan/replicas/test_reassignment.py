@@ -388,3 +388,38 @@ def test_a_new_broker_among_brokers_with_many_replicas_gets_its_share_of_each_to
     taken = Counter(name.topic for name, replicas in played.placed.items() if 3 in replicas)
     assert (taken.total(), len(taken)) == (400, 50)
     assert max(taken.values()) - min(taken.values()) <= 2
+
+
+def with_two_brokers_replaced_in_turn() -> tuple[Played, Placements]:
+    """Broker 1 has stood in for broker 0 of its rack, and was then replaced too. Also returns the first placements."""
+    placed = {TopicPartition("orders", n): (n % 2, 2 + n % 2, 4 + n % 2) for n in range(12)}
+    played = Played(dict(placed), set(range(6)), dict(enumerate("aabbcc")))
+    for broker in (0, 1):
+        played.away.add(broker)
+        played.gone.add(broker)
+        settle(played)
+    return played, placed
+
+
+@pytest.mark.parametrize("returns", [[{0, 1}], [{0}, {1}], [{1}, {0}]])
+def test_a_broker_and_its_stand_in_each_get_their_own_replicas_back(returns: list[set[int]]) -> None:
+    played, placed = with_two_brokers_replaced_in_turn()
+    for back in returns:
+        played.away -= back
+        played.gone -= back
+        settle(played)
+    assert not played.records
+    for broker in (0, 1):
+        assert all((broker in played.placed[name]) == (broker in replicas) for name, replicas in placed.items())
+
+
+def test_two_returned_brokers_whose_records_claim_the_same_replicas_do_not_take_them_from_each_other() -> None:
+    played, placed = with_two_brokers_replaced_in_turn()
+    played.records[1] = {name: (1, *replicas[1:]) for name, replicas in placed.items()}
+    played.away, played.gone, played.begun = set(), set(), []
+    for _ in range(100):
+        played.step()
+        if played.moving:  # large partitions end one by one
+            played.finish(next(iter(played.moving)))
+    assert (played.moving, played.records) == ({}, {})
+    assert max(Counter(played.begun).values()) <= 2

@@ -201,6 +201,7 @@ class ReplicaMover:
                 returned={id_: before for id_, before in records.items() if id_ in staying & serving - kafka.clearing},
                 disks=room,
                 repair_racks=Transfer.BALANCING in observed.transfers.values(),
+                draining=frozenset(node.id for node in observed.view.nodes if node.leaving and not node.overdue),
             ),
             leaving=desired.names_of_leaving,
             records=records,
