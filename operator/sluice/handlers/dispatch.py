@@ -18,6 +18,7 @@ from sluice.manifests import names
 from sluice.manifests.labels import CLUSTER, owner_label
 from sluice.plan.admission import ClusterView, find_warnings, list_refusals
 from sluice.plan.ownership import find_meant_cluster, name_in_kafka
+from sluice.plan.settings.without_cluster import warn_of_unfinished_changes
 from sluice.plan.text import format_count
 from sluice.plan.window.admission import warn_of_long_windows
 from sluice.plan.window.lookup import DeletionWindows, parse_windows
@@ -114,7 +115,10 @@ class Dispatcher:
             "Without the cluster, deleting them changes nothing in Kafka: a User keeps its access, and a topic its"
             " records. Apply the cluster again before you delete them"
         )
-        return [f"{cluster} is still used by {users}. {consequence}"] if users else []
+        if not users:
+            return []
+        bodies = [body for kind in ("DeletedTopic", "Erasure") for body in self._index.of_cluster(cluster, kind)]
+        return [f"{cluster} is still used by {users}. {consequence}", *warn_of_unfinished_changes(bodies)]
 
     def _view(self, body: Mapping[str, Any]) -> ClusterView:
         spec = body.get("spec") or {}

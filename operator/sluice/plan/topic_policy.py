@@ -54,6 +54,21 @@ def list_policies(cluster: Cluster, bodies: Iterable[Body]) -> list[TopicPolicy]
     return sorted(policies, key=lambda policy: (policy.topic, not policy.is_managing, policy.by))
 
 
+def list_orphaned_policies(cluster: Cluster, orphans: Iterable[Body], own: Iterable[Body]) -> list[TopicPolicy]:
+    """The policies of Topics and DeletedTopics whose MessagingCluster is gone, and may be ``cluster`` by a former name.
+
+    Each counts until a Topic among the ``own`` objects of the cluster's Kafka manages a topic of that name. A Topic
+    that is refused or waits doesn't end it, and one that has never had its topic makes no demands.
+    """
+    managed = {name_in_kafka(body) for body in own if _has_topic(body)}
+    return [
+        read_policy(body)
+        for body in sorted(orphans, key=key_of)
+        if name_in_kafka(body) not in managed
+        if _has_topic(body) or (body["kind"] == "DeletedTopic" and key_of(body).namespace == cluster.namespace)
+    ]
+
+
 def read_policy(body: Body, *, is_managing: bool = False) -> TopicPolicy:
     """The policy in a Topic, or in the former Topic of a DeletedTopic. The rest of the spec may be unreadable."""
     topic = body if body["kind"] == "Topic" else body["spec"].get("former") or {}
@@ -66,6 +81,10 @@ def read_policy(body: Body, *, is_managing: bool = False) -> TopicPolicy:
         at_most_once=spec.get("delivery") == Delivery.AT_MOST_ONCE,
         is_managing=is_managing,
     )
+
+
+def _has_topic(body: Body) -> bool:
+    return body["kind"] == "Topic" and has_in_kafka(body, name_in_kafka(body))
 
 
 def _is_in_window(body: Body) -> bool:

@@ -27,6 +27,7 @@ from sluice.engine.erasure.status import report_erasure_result, save_erasure_sta
 from sluice.engine.erasure.steps import KEEP_READING, ErasureRun
 from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
 from sluice.engine.runtime.deletion import Errors, finalize_resources
+from sluice.engine.runtime.errors import ClusterNotFoundError
 from sluice.engine.runtime.finalizers import add_finalizer, finalizer_of, read_fresh, remove_finalizer
 from sluice.engine.runtime.index import Body, IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome
@@ -41,6 +42,7 @@ from sluice.plan.erasure.refusal import ErasureTarget
 from sluice.plan.erasure.steps import poll_interval
 from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.read_only import is_read_only
+from sluice.plan.settings.without_cluster import describe_waiting_erasure
 
 logger = logging.getLogger(__name__)
 
@@ -79,7 +81,12 @@ class ErasureReconciler:
     async def _run_steps(self, key: Key, seconds: float) -> Outcome:
         erasure: Erasure | None = get_readable(self._context, key)
         if erasure is not None and not erasure.deleting:
-            return await ErasureLifecycle(self._context, erasure, self._progress, seconds).advance()
+            try:
+                return await ErasureLifecycle(self._context, erasure, self._progress, seconds).advance()
+            except ClusterNotFoundError as error:
+                if not erasure.status.former_settings:
+                    raise
+                raise error.with_message(describe_waiting_erasure(erasure)) from error
         self._progress.pop(key, None)
         if erasure is not None and finalizer_of(self.kind) in erasure.finalizers:
             await ErasureLifecycle(self._context, erasure, self._progress, seconds).finalize()

@@ -9,7 +9,7 @@ from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.topic_policies import find_at_most_once_topics, find_topic_bodies
+from sluice.engine.runtime.topic_policies import find_at_most_once_topics, find_topic_bodies_in_kafka
 from sluice.plan.group.at_most_once import describe_needed_decision, find_topics_kept_for
 from sluice.plan.kafka_types import TopicPartition
 
@@ -25,7 +25,7 @@ def find_unrepeatable_partitions(
         UserError: such a topic would delete the records that the group skips, so a person has to decide.
     """
     names = find_at_most_once_topics(context, cluster, {place.topic for place in lost})
-    if kept := find_topics_kept_for(group, find_topic_bodies(context, cluster.key, names)):
+    if kept := find_topics_kept_for(group, find_topic_bodies_in_kafka(context, cluster, names)):
         places = sorted(place for place in lost if place.topic in kept)
         raise UserError(Reason.OFFSETS_LOST, describe_needed_decision(group, places, snapshot), _AGAIN_SECONDS)
     return sorted(place for place in lost if place.topic in names)

@@ -14,6 +14,7 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import apply_final_settings
 from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.user.rights import set_placeholder
 from sluice.journal import audit, ledger
 from sluice.journal.audit_entries import AuditEntry, AuditFact
@@ -166,8 +167,9 @@ async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]
     if not external:
         await protect_internal_topics(admin, (audit.TOPIC, ledger.TOPIC))
     warnings = []
-    if held := marker_acls.list_held_topics(plan):
-        warnings.append(f"{name_items('topic', held, 'are')} held, and keep all records: apply their RetentionHolds")
+    with_hold = all_held_topics(current.context.index).within(cluster.key)
+    if held := [name for name in marker_acls.list_held_topics(plan) if name not in with_hold]:
+        warnings.append(f"{name_items('topic', held, 'are')} held, so all records stay: apply their RetentionHolds")
     try:
         await admin.create_acls(sorted(marker_acls.choose_acls(plan, revoked, external=external)))
     except KafkaRefusedError as error:

@@ -14,6 +14,7 @@ from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingEr
 from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, namespace_stays, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.plan.settings.without_cluster import describe_manual_undo
 
 logger = logging.getLogger(__name__)
 
@@ -82,7 +83,10 @@ def _wait_for_writable_cluster(cluster: Key, key: Key) -> WaitingError:
 
 def _warn_of_leftovers(context: Context, cluster: Key, resource: ResourceT, *, read_only: bool) -> None:
     """Publish a Warning Event that the deleted object's state stays in Kafka, and why."""
-    if read_only:
+    if (undo := describe_manual_undo(resource)) is not None:
+        why = "is read-only (spec.external.readOnly)" if read_only else f"was deleted before this {resource.key.kind}"
+        message = f"{cluster} {why}, so Sluice can't undo its changes in Kafka. {undo}"
+    elif read_only:
         message = (
             f"{cluster} is read-only (spec.external.readOnly), so nothing was removed in Kafka: what"
             f" {resource.name} has there stays. To remove it, use Kafka's own tools"

@@ -42,6 +42,10 @@ class ClusterNotFoundError(WaitingError):
             Reason.CLUSTER_NOT_FOUND, f"MessagingCluster {namespace}/{name} doesn't exist{remedy}", retry_after=60.0
         )
 
+    def with_message(self, message: str) -> WaitingError:
+        """The same wait, for an object that needs another remedy."""
+        return WaitingError(self.reason, message, retry_after=self.retry_after)
+
 
 class ClusterNotReadyError(WaitingError):
     """The MessagingCluster can't be connected to yet."""

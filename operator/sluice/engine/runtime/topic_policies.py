@@ -6,19 +6,34 @@ Whoever reads or repeats records asks `find_policies`, or one of the functions t
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import Any
+from typing import Any, Final
 
 from sluice.api.objects import Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.approval import approvals_needed, policy_approvals
 from sluice.plan.ownership import find_owners
-from sluice.plan.topic_policy import TopicPolicy, list_policies, read_policy
+from sluice.plan.topic_policy import TopicPolicy, list_orphaned_policies, list_policies, read_policy
+
+_KINDS: Final = ("Topic", "DeletedTopic")
 
 
 def find_topic_bodies(context: Context, cluster: Key, names: Collection[str]) -> list[Mapping[str, Any]]:
     """Bodies of a cluster's Topics and DeletedTopics for these names in Kafka."""
-    return [body for kind in ("Topic", "DeletedTopic") for body in context.index.claiming(cluster, kind, names)]
+    return [body for kind in _KINDS for body in context.index.claiming(cluster, kind, names)]
+
+
+def find_topic_bodies_in_kafka(context: Context, cluster: Cluster, names: Collection[str]) -> list[Mapping[str, Any]]:
+    """As `find_topic_bodies`, from all MessagingClusters that are known to lead to the same Kafka."""
+    siblings = find_sibling_clusters(context, cluster) if cluster.status.cluster_id is not None else ()
+    return [body for key in (cluster.key, *map(key_of, siblings)) for body in find_topic_bodies(context, key, names)]
+
+
+def _find_orphans(context: Context, namespace: str, names: Collection[str]) -> list[Mapping[str, Any]]:
+    """Bodies of the Topics and DeletedTopics for these names whose MessagingCluster in a namespace is missing."""
+    clusters = {key for kind in _KINDS for key in context.index.clusters_of(kind) if key.namespace == namespace}
+    missing = (key for key in clusters if context.index.get(key) is None)
+    return [body for key in missing for body in find_topic_bodies(context, key, names)]
 
 
 def find_policies(
@@ -31,7 +46,8 @@ def find_policies(
 ) -> list[TopicPolicy]:
     """The relevant policies of these topics; those in ``cluster`` come first.
 
-    With ``everywhere``, other MessagingClusters for the same Kafka count, too.
+    With ``everywhere``, other MessagingClusters for the same Kafka count, too. So do deleted ones of the cluster's
+    namespace: nothing says which Kafka they led to, and a new name must not end a policy.
 
     Raises:
         ClusterNotReadyError: another cluster has such a policy, and its spec can't be read, or it isn't known yet
@@ -45,6 +61,9 @@ def find_policies(
         if theirs := list(filter(is_relevant, list_policies(read_cluster(other), bodies))):
             _require_kafka_id(cluster)
             policies += theirs
+    if everywhere and (orphans := _find_orphans(context, cluster.namespace, names)):
+        own = find_topic_bodies_in_kafka(context, cluster, names)
+        policies += filter(is_relevant, list_orphaned_policies(cluster, orphans, own))
     return policies
 
 

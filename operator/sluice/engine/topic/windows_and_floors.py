@@ -27,6 +27,7 @@ from sluice.plan.window.lookup import (
     DeletionWindows,
     describe_missing_window,
     describe_taken_topic,
+    explain_other_cluster,
     find_open_window,
     inherited_floors,
     may_restore,
@@ -120,6 +121,8 @@ def _find_refusal(
         if found is None and topic.status.topic_name is None and RESTORE_ANNOTATION in topic.annotations:
             return UserError(Reason.INVALID_SPEC, describe_missing_window(kafka_name(topic)))
         return None
+    if (why := explain_other_cluster(window, topic)) is not None:
+        return UserError(Reason.IN_DELETION_WINDOW, why)
     if may_restore(window, topic.namespace, topic.annotations):
         context.enqueue(window.key)
         message = f"Sluice is restoring topic {kafka_name(topic)}. If that lasts, {KIND} {window.name} says why"

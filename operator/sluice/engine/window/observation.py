@@ -38,6 +38,11 @@ class WindowTopics:
         description = self.topics.found.get(name)
         return description if description is not None and description.id == window.spec.topic_id else None
 
+    def has_other_id(self, window: DeletedTopic) -> bool:
+        """Whether Kafka has a topic of the window's name with another id: it was restored, or created again."""
+        description = self.topics.found.get(window.spec.topic_name)
+        return description is not None and description.id != window.spec.topic_id
+
     def config(self, name: str) -> dict[str, ConfigValue]:
         """Settings of a topic that exists. Raises as `topic`."""
         if name not in self.configs.found:

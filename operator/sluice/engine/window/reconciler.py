@@ -10,14 +10,14 @@ from sluice.api.objects import DeletedTopic, Key, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
 from sluice.engine.runtime.deletion import Errors, finalize_resources
-from sluice.engine.runtime.errors import NotLeaderError, WaitingError
+from sluice.engine.runtime.errors import ClusterNotFoundError, NotLeaderError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
 from sluice.engine.window.journal import WindowJournal
 from sluice.engine.window.namespace_copies import copy_key, ensure_copy, mirror_original
 from sluice.engine.window.observation import observe_window_topics
-from sluice.engine.window.restored_clusters import replace_after_restore
+from sluice.engine.window.restored_clusters import replace_after_restore, shows_restore
 from sluice.engine.window.steps import (
     CHECK_SECONDS,
     WindowScan,
@@ -28,6 +28,7 @@ from sluice.engine.window.steps import (
     wake_topics,
 )
 from sluice.plan.read_only import describe_pending_changes, is_read_only
+from sluice.plan.settings.without_cluster import describe_waiting_window
 from sluice.plan.window import messages
 from sluice.plan.window.deleted_topic import KIND
 from sluice.plan.window.floors import floor_end
@@ -55,11 +56,9 @@ class DeletedTopicReconciler:
         staying = [window for window in originals if not window.deleting]
         going = [window for window in originals if window.deleting and finalizer_of(KIND) in window.finalizers]
         results = await self._finalize(going) if going else {}
-        results |= await replace_after_restore(self._context, staying) if staying else {}
-        current = [window for window in staying if window.key not in results]
         for step, objects in (
-            (self._advance_windows, [window for window in current if window.spec.window is not None]),
-            (self._keep_floors, [window for window in current if window.spec.window is None]),
+            (self._advance_windows, [window for window in staying if window.spec.window is not None]),
+            (self._keep_floors, [window for window in staying if window.spec.window is None]),
             (self._ensure_copies, staying),  # after errors, too, which the copies show
             (self._mirror_originals, [window for window in due if not is_original(window)]),
         ):
@@ -90,14 +89,22 @@ class DeletedTopicReconciler:
             scan = await self._observe(windows)
         except NotLeaderError:
             raise
+        except ClusterNotFoundError as error:  # its usual advice, to delete the object, would strand the topic
+            return {window.key: error.with_message(describe_waiting_window(window)) for window in windows}
         except Exception as error:  # noqa: BLE001 - the error is the outcome of each window
             return {window.key: error for window in windows}
-        answers = await call_each(windows, lambda window: WindowSteps(scan, window).advance())
-        return dict(zip((window.key for window in windows), answers, strict=True))
+        changed = [window for window in windows if scan.topics.has_other_id(window)]
+        replaced = await replace_after_restore(self._context, changed) if changed else {}
+        current = [window for window in windows if window.key not in replaced]
+        answers = await call_each(current, lambda window: WindowSteps(scan, window).advance())
+        return replaced | dict(zip((window.key for window in current), answers, strict=True))
 
     async def _keep_floors(self, retained: Sequence[DeletedTopic]) -> Results:
-        answers = await call_each(retained, self._keep_floors_of)
-        return dict(zip((window.key for window in retained), answers, strict=True))
+        is_restored = shows_restore(self._context, _cluster_of(retained[0]))  # otherwise these need no Kafka
+        replaced = await replace_after_restore(self._context, retained) if is_restored else {}
+        current = [window for window in retained if window.key not in replaced]
+        answers = await call_each(current, self._keep_floors_of)
+        return replaced | dict(zip((window.key for window in current), answers, strict=True))
 
     async def _ensure_copies(self, originals: Sequence[DeletedTopic]) -> Results:
         still = [window for window in originals if self._context.index.get(window.key) is not None]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from sluice.api.objects import DeletedTopic, cluster_key
+from sluice.api.objects import DeletedTopic, Key, cluster_key
 from sluice.engine.runtime.bulk import call_each, get_readable
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
@@ -15,15 +15,19 @@ from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.window.deleted_topic import KIND, successor_of
 
 
+def shows_restore(context: Context, key: Key) -> bool:
+    """Whether a cluster's status has a finished restore. Other MessagingClusters for the restored Kafka show none."""
+    cluster = get_readable(context, key)
+    restore = cluster.status.restore if cluster else None
+    return restore is not None and restore.completion_time is not None
+
+
 async def replace_after_restore(context: Context, windows: Sequence[DeletedTopic]) -> Results:
     """Replace these DeletedTopics of one cluster if they have a former topic id, since a spec's id can't be changed.
 
     Returns the results of those that must not be reconciled any further: their topics would count as lost.
     """
     key = cluster_key(windows[0].spec.cluster_ref, windows[0].namespace)
-    cluster = get_readable(context, key)
-    if cluster is None or cluster.status.restore is None or cluster.status.restore.completion_time is None:
-        return {}
     [restored] = await call_each([key], context.restores.read)
     if isinstance(restored, Exception):
         return {window.key: restored for window in windows}

@@ -143,6 +143,22 @@ def describe_taken_topic(window: DeletedTopic, namespace: str) -> str:
     )
 
 
+def explain_other_cluster(window: DeletedTopic, topic: Topic) -> str | None:
+    """The reason that a Topic of the window's former namespace can't restore the topic: it names another cluster."""
+    theirs = cluster_key(window.spec.cluster_ref, window.namespace)
+    if (
+        topic.namespace != window.spec.former.namespace
+        or cluster_key(topic.spec.cluster_ref, topic.namespace) == theirs
+    ):
+        return None
+    until = f" until {format_time(window.status.until)}" if window.status.until else ""
+    return (
+        f"topic {window.spec.topic_name} is in its deletion window{until}, which belongs to {theirs}. Only a Topic of"
+        " that cluster can restore it. To get the records back, delete this Topic, apply that cluster again if it is"
+        f" gone, and run {restore_command(window)}. For an empty topic, wait for the end of the window"
+    )
+
+
 def describe_missing_window(name: str) -> str:
     """The message for a new Topic that asks to restore a topic that is in no deletion window."""
     return (

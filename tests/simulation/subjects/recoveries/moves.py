@@ -114,7 +114,7 @@ class ClusterMoves(Subject):
                 survivor.act_after_point()
             wanted |= {"time": chosen, "allowOlderThan": simulation.archive.await_point()}
         move = Move(simulation.now, True, how == "another name")
-        self._replace_kafka()
+        self.replace_kafka()
         for survivor in survivors if is_busy else ():
             survivor.act_during_outage()
         self._bring_back(how, {"restoreFrom": wanted})
@@ -138,7 +138,7 @@ class ClusterMoves(Subject):
     def begin_empty(self):
         """Nothing is restored. The Archive goes on with the new Kafka only after the consent."""
         simulation, former = self.simulation, self.simulation.kafka.cluster_id
-        self._replace_kafka()
+        self.replace_kafka()
         simulation.archive.fill_kafka()
         self._bring_back("deleted", {})
         if not self.wait_until(lambda: simulation.get_condition(ARCHIVE).get("reason") == "OtherTimeline"):
@@ -151,7 +151,7 @@ class ClusterMoves(Subject):
         if self.count == 0 and (hows := [how for how in _WAYS if _may_move(self, how)]):
             self.lose_kafka(how=hows[self.simulation.seed % len(hows)], then=0)
 
-    def _replace_kafka(self):
+    def replace_kafka(self):
         simulation, lost = self.simulation, self.simulation.kafka
         lost.unreachable = True
         simulation.kafkas.remove(lost)

@@ -1,0 +1,68 @@
+"""Messages for DeletedTopics and Erasures whose MessagingCluster goes while a topic has their temporary settings.
+
+Only these objects know the topic's former settings, and they act only through the cluster that they name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from sluice.api.deleted_topic import DeletedTopicSpec
+from sluice.api.erasure import ErasureSpec
+from sluice.api.former_setting import FormerSetting
+from sluice.api.objects import AnyResource, Body, DeletedTopic, Erasure, cluster_key
+from sluice.api.topic import RETENTION_MS
+from sluice.plan.text import name_items
+from sluice.plan.window.lookup import is_catching_up, is_open, is_original, parse_windows
+
+
+def warn_of_unfinished_changes(bodies: Sequence[Body]) -> list[str]:
+    """Warnings for the deletion of a MessagingCluster, from the bodies of its DeletedTopics and Erasures."""
+    windows = filter(is_original, parse_windows(body for body in bodies if body["kind"] == "DeletedTopic"))
+    names = {window.spec.topic_name for window in windows if is_open(window) or is_catching_up(window)}
+    names |= {body["spec"]["topic"] for body in bodies if (body.get("status") or {}).get("formerSettings")}
+    if not names:
+        return []
+    return [
+        f"{name_items('topic', sorted(names), 'have')} the temporary settings of a deletion window or an Erasure. These"
+        " go on only with a MessagingCluster of this name"
+    ]
+
+
+def describe_waiting_window(window: DeletedTopic) -> str:
+    """The message of a DeletedTopic with a deletion window whose MessagingCluster doesn't exist."""
+    state = "is neither deleted nor restored" if is_open(window) else "doesn't get its own retention back"
+    return _describe_wait(window, f"topic {window.spec.topic_name} {state}")
+
+
+def describe_waiting_erasure(erasure: Erasure) -> str:
+    """The message of an Erasure that has lowered its topic's settings, and whose MessagingCluster doesn't exist."""
+    return _describe_wait(erasure, f"the erasure can't end, and topic {erasure.spec.topic} keeps its lowered settings")
+
+
+def describe_manual_undo(resource: AnyResource) -> str | None:
+    """The steps that undo what a DeletedTopic or an Erasure has changed in its topic; None if there is nothing."""
+    spec, status = resource.spec, resource.status
+    if isinstance(spec, ErasureSpec):
+        name, steps = spec.topic, _list_steps(status.former_settings)
+    elif isinstance(spec, DeletedTopicSpec) and is_open(resource):
+        name, steps = spec.topic_name, _list_steps(status.settings)
+        steps += ["remove its ACL Deny Write for User:*"] if status.denies_writes else []
+    elif isinstance(spec, DeletedTopicSpec) and is_catching_up(resource):
+        name, steps = spec.topic_name, _list_steps(one for one in status.settings if one.name == RETENTION_MS)
+    else:
+        return None
+    return f"To undo them in topic {name} with Kafka's own tools: {', '.join(steps)}" if steps else None
+
+
+def _describe_wait(resource: AnyResource, consequence: str) -> str:
+    undo = describe_manual_undo(resource)
+    return (
+        f"{cluster_key(resource.spec.cluster_ref, resource.namespace)} doesn't exist, so {consequence}. Apply that"
+        f" cluster again. If its Kafka has another MessagingCluster now, keep both until this {resource.key.kind} has"
+        " ended" + (f". Deleting this object leaves its changes in Kafka. {undo}" if undo else "")
+    )
+
+
+def _list_steps(settings: Iterable[FormerSetting]) -> list[str]:
+    return [f"set {one.name}={one.value}" if one.overridden else f"remove {one.name}" for one in settings]
