@@ -65,6 +65,7 @@ class Pair:
         self.double, self._played, self._real, self._marker = double, played, real, marker
         self._marks = itertools.count(1)
         self.history = []
+        self.last_answer = None
 
     async def write(self, title, request, *, metadata=True):
         """Send a request to each once. With ``metadata``, wait until the real broker has heard of its effect."""
@@ -82,6 +83,7 @@ class Pair:
         self._compare(title, expected, found)
 
     def _compare(self, title, double, real):
+        self.last_answer = real
         self.history.append(f"{title}: {real}"[:300])
         assert double == real, "\n".join(self.history[-30:])
 
@@ -111,7 +113,8 @@ async def pair_with(cluster, own, draw):
     real = [KafkaAdmin(one) for one in access]
     for admin in real:
         network.add(admin.settings.bootstrap_servers[0], double)
-    pair = Pair(double, requests.Clients(*map(network.make_admin, access)), requests.Clients(*real), f"mark-{own}")
+    played = requests.Clients(*map(network.make_admin, access), make_admin=network.make_admin)
+    pair = Pair(double, played, requests.Clients(*real), f"mark-{own}")
     try:
         yield pair
     finally:

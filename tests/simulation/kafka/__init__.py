@@ -80,16 +80,17 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 - ``fall_behind(node, places, missing_bytes=)`` takes followers out of sync until ``catch_up(node)``. With
   ``catches_up_slowly``, so does a stop of their broker.
 - ``brokers[id].strays``: the folders of replicas that were moved or deleted while the broker was down.
-- ``stop_controller(node)``, ``start_controller(node)``: without a majority, requests to the controller time out.
+- ``stop_controller(node)``, ``start_controller(node)``: without a majority, requests to the controller time out at
+  once, and brokers go on describing the brokers and partitions as they were when it was lost.
 - ``produced_bytes_per_second``: each Produce is told to pause for its size. ``verifies_transactions``: false as before
   Kafka 3.6. ``lost_markers``: how many of the next transactions end in none of their partitions (KAFKA-20734).
 - ``compares_epochs``: a Fetch that names its last leader epoch learns where the log diverges; else that is ignored.
 - ``encodes_listed_users``: the list of all users with passwords has ``a%40b`` for ``a@b``, as in Kafka 3.1.
 - ``partition.elect_unclean(end)``: a replica leads that lacks the records from ``end`` on. An unclean election that a
-  client asks for changes only the leader.
+  client asks for, or that a topic's setting allows, loses the ``missing_bytes`` of the new leader.
 - ``partition.stop_compaction(node)``: from then on, a Fetch from that broker also gets what the others have compacted.
 
-Not modelled: replicas that diverge otherwise, metadata that lags, the effect of quotas, tiered
+Not modelled: replicas that diverge otherwise, metadata that lags while there is a quorum, the effect of quotas, tiered
 storage, topics that are created on first use, a transaction's batch that is sent twice, the records of Kafka's internal
 topics, synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of
 ``sluice.kafka.broker_fencing`` and ``sluice.kafka.tls_handshake``.

@@ -64,6 +64,8 @@ class Broker:
     strays: list[Stray] = field(default_factory=list)
     unassigned: list[Stray] = field(default_factory=list)
     """Folders that become strays at its next start."""
+    uncreated: set = field(default_factory=set)
+    """The partitions that it got while it was down. It has no folders for them yet."""
     properties: dict[str, str] | None = None
     stuck_with: dict[str, str] | None = None
 
@@ -93,6 +95,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
         self.catches_up_slowly = False
         self.stopped_controllers = {}
         self.active_controller = None
+        self.last_metadata = None
 
         self.authorizer = False
         self.super_users = set()

@@ -48,6 +48,8 @@ class Partition:
         self.extra_bytes = 0
         """Room that it takes on a disk besides its batches, so that a test needs no gigabytes of records."""
         self.elected = replicas[0]
+        self.last_leader = None
+        """The broker that led it before ``elected`` last changed."""
         self.leader_epoch = 0
         self.epoch_starts = {}
         self.start = 0
@@ -85,10 +87,21 @@ class Partition:
         return min(self.topic.number("min.insync.replicas"), len(self.replicas))
 
     def measure_replica(self, node):
-        """The bytes on a broker's disk. Of ``extra_bytes``, a replica that a move adds has none until the move ends."""
+        """The bytes on a broker's disk. A replica that a move adds is empty until the move ends."""
         if self.moving and node in self.moving[0]:
-            return self.size - self.extra_bytes
+            return 0
         return max(0, self.size - self.behind.get(node, 0))
+
+    def find_log_end(self, node):
+        """The end of a broker's own log: before the batches that it lacks."""
+        if self.moving and node in self.moving[0]:
+            return self.start
+        end, missing = self.end, self.behind.get(node, 0)
+        for batch in reversed(self.batches):
+            if missing <= 0:
+                break
+            end, missing = batch.base, missing - batch.size
+        return end
 
     def records(self, committed=True):
         """The records that a consumer gets, with read_committed or without."""

@@ -1,5 +1,8 @@
 """The controllers' quorum: voters that are stopped, and the one that leads."""
 
+from copy import copy
+from typing import NamedTuple
+
 CONTROLLER_APIS = frozenset(
     {
         "AddRaftVoter",
@@ -24,6 +27,13 @@ CONTROLLER_APIS = frozenset(
 """Requests that a broker forwards to the active controller."""
 
 
+class LastMetadata(NamedTuple):
+    """What brokers knew when the quorum was lost: the ids of those that served, and a copy of each partition."""
+
+    serving: frozenset
+    partitions: dict
+
+
 class QuorumActs:
     """The part of `Kafka` that has controllers. ``stopped_controllers`` has the time of each one's last fetch."""
 
@@ -40,13 +50,28 @@ class QuorumActs:
             self.active_controller = running[0]
         return self.active_controller
 
+    def is_shown_serving(self, node):
+        """Whether brokers say that a broker serves. Without a quorum, nobody fences one that has stopped."""
+        return node in self.last_metadata.serving if self.last_metadata else self.is_serving(node)
+
+    def find_shown_partition(self, partition):
+        """A partition as brokers describe it. Without a quorum, its leader and in-sync replicas don't change."""
+        return self.last_metadata.partitions.get(partition, partition) if self.last_metadata else partition
+
     def stop_controller(self, node):
         self.stopped_controllers.setdefault(node, self.now_ms())
+        if self.last_metadata is None and self.voters and not self.has_quorum():
+            partitions = {partition: copy(partition) for partition in self.list_partitions()}
+            for partition in partitions.values():
+                partition.eligible = set(partition.eligible)
+            self.last_metadata = LastMetadata(frozenset(broker.id for broker in self.list_serving()), partitions)
         if self.active_controller == node:
             self.active_controller = None
 
     def start_controller(self, node):
         """Let a voter fetch again. Any other controller becomes an observer."""
         self.stopped_controllers.pop(node, None)
+        if self.has_quorum():
+            self.last_metadata = None
         if node not in self.voters:
             self.observers[node] = self.make_directory_id(node)

@@ -47,16 +47,27 @@ class ReplicationActs:
         # Below the minimum nothing is acknowledged, so replicas that left since then have every record (KIP-966).
         if partition.eligible and len(isr) >= partition.min_isr:
             partition.eligible.clear()
+        partition.eligible.difference_update(isr)
         partition.isr = isr
-        leader = partition.elected if partition.elected in isr and not preferred else next(iter(isr), None)
+        stays = partition.elected in isr and not (preferred and partition.replicas[0] in isr)
+        leader = partition.elected if stays else next(iter(isr), None)
         if leader != partition.elected:
-            partition.elected = leader
+            partition.last_leader, partition.elected = partition.elected, leader
             partition.leader_epoch += 1
+        if leader is None and serving and partition.topic.setting("unclean.leader.election.enable").lower() == "true":
+            self.elect_any_replica(partition)
 
     def elect_any_replica(self, partition):
-        """An unclean election: if the partition has no leader, the first replica that serves becomes its leader."""
-        serving = [node for node in partition.replicas if self.is_serving(node)]
+        """An unclean election: if the partition has no leader, the first replica that serves becomes its leader.
+
+        The records that this replica lacks are lost.
+        """
+        adding = partition.moving[0] if partition.moving else ()
+        serving = [node for node in partition.replicas if self.is_serving(node) and node not in adding]
         if partition.elected is None and serving:
+            if (end := partition.find_log_end(serving[0])) < partition.end:
+                partition.elected = serving[0]
+                partition.elect_unclean(end)
             partition.behind.pop(serving[0], None)
             partition.eligible.clear()
             self.elect(partition)
@@ -104,14 +115,21 @@ class ReplicationActs:
     def leave_folders(self, partition, nodes):
         """Note the replicas that brokers lose while they are down. A broker that runs deletes its replica."""
         for node in nodes:
-            if node in self.brokers and self.brokers[node].fenced:
+            if node in self.brokers and self.brokers[node].fenced and partition not in self.brokers[node].uncreated:
                 topic, folders = partition.topic, self.brokers[node].unassigned
                 name = f"{topic.name}-{partition.index}.{uuid.uuid5(topic.uuid, str(len(self.journal))).hex}-stray"
                 folders.append(Stray(topic.name, topic.id, partition.index, partition.measure_replica(node), name))
 
+    def note_uncreated(self, partition, nodes):
+        """Note the replicas that brokers get while they are down."""
+        for node in nodes:
+            if self.brokers[node].fenced:
+                self.brokers[node].uncreated.add(partition)
+
     def find_strays(self, node):
         """At its start, a broker sets aside the folders that are no longer its replicas."""
         broker = self.brokers[node]
+        broker.uncreated.clear()
         if broker.unassigned:
             own = {(partition.topic.id, partition.index) for partition in self.list_partitions(node)}
             broker.strays += [one for one in broker.unassigned if (one.topic_id, one.index) not in own]
@@ -119,6 +137,7 @@ class ReplicationActs:
 
     def _set_replicas(self, partition, replicas, moving=None):
         self.leave_folders(partition, [node for node in partition.replicas if node not in replicas])
+        self.note_uncreated(partition, [node for node in replicas if node not in partition.replicas])
         before, partition.replicas, partition.moving = partition.replicas, replicas, moving
         partition.behind = {node: missing for node, missing in partition.behind.items() if node in replicas}
         partition.eligible.intersection_update(replicas)

@@ -220,6 +220,7 @@ class TopicActs:
     def _add(self, topic, placements):
         for replicas in placements:
             topic.partitions.append(Partition(topic, len(topic.partitions), replicas))
+            self.note_uncreated(topic.partitions[-1], replicas)
             self.elect(topic.partitions[-1])
 
 

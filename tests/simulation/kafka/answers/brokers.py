@@ -68,9 +68,11 @@ def describe_cluster(kafka, request, call):
     if request.include_cluster_authorized_operations:
         allowed = {OPERATIONS[one] for one in _CLUSTER_OPERATIONS if call.may(one)} if call.may("Describe") else set()
     brokers = [
-        Reply(broker_id=one.id, host=one.host, port=one.port, rack=one.rack, is_fenced=one.fenced)
+        Reply(
+            broker_id=one.id, host=one.host, port=one.port, rack=one.rack, is_fenced=not kafka.is_shown_serving(one.id)
+        )
         for one in kafka.brokers.values()
-        if request.include_fenced_brokers or not one.fenced
+        if request.include_fenced_brokers or kafka.is_shown_serving(one.id)
     ]
     return Reply(
         error_code=0,

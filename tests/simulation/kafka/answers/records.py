@@ -146,7 +146,9 @@ def list_offsets(kafka, request, call):
             call.require("Describe", "Topic", name)
             if request.replica_id == _ANY_REPLICA:
                 partition = kafka.find_partition(name, wanted.partition_index)
-                end = _find_log_end(partition, call.node)
+                if call.node not in partition.replicas:
+                    raise RefusalError("NOT_LEADER_OR_FOLLOWER")
+                end = partition.find_log_end(call.node)
             else:
                 partition = call.find_led(name, wanted.partition_index)
                 end = partition.stable_end if request.isolation_level else partition.end
@@ -169,18 +171,6 @@ def list_offsets(kafka, request, call):
     return Reply(
         topics=[Reply(name=t.name, partitions=[find(t.name, p) for p in t.partitions]) for t in request.topics]
     )
-
-
-def _find_log_end(partition, node):
-    """The end of a broker's own log: before the batches that it lacks."""
-    if node not in partition.replicas:
-        raise RefusalError("NOT_LEADER_OR_FOLLOWER")
-    end, missing = partition.end, partition.behind.get(node, 0)
-    for batch in reversed(partition.batches):
-        if missing <= 0:
-            break
-        end, missing = batch.base, missing - batch.size
-    return end
 
 
 @answers(admin.DeleteRecordsRequest, writes=True)

@@ -9,7 +9,9 @@ from tests.simulation.kafka.topics import INTERNAL_TOPICS, is_valid_name
 
 
 def _describe_partition(partition):
-    leader, is_serving = partition.leader, partition.topic.kafka.is_serving
+    kafka = partition.topic.kafka
+    partition = kafka.find_shown_partition(partition)
+    leader, is_offline = partition.leader, partition.place in kafka.offline
     return Reply(
         error_code=CODES["LEADER_NOT_AVAILABLE"] if leader is None else 0,
         partition_index=partition.index,
@@ -17,7 +19,7 @@ def _describe_partition(partition):
         leader_epoch=partition.leader_epoch,
         replica_nodes=list(partition.replicas),
         isr_nodes=[] if leader is None else list(partition.isr),
-        offline_replicas=[node for node in partition.replicas if leader is None or not is_serving(node)],
+        offline_replicas=[node for node in partition.replicas if is_offline or not kafka.is_shown_serving(node)],
     )
 
 
@@ -42,8 +44,9 @@ def describe_metadata(kafka, request, call):
         ]
     else:
         names = dict.fromkeys(topic.name for topic in request.topics)
+    serving = [broker for broker in kafka.brokers.values() if kafka.is_shown_serving(broker.id)]
     return Reply(
-        brokers=[Reply(node_id=one.id, host=one.host, port=one.port, rack=one.rack) for one in kafka.list_serving()],
+        brokers=[Reply(node_id=one.id, host=one.host, port=one.port, rack=one.rack) for one in serving],
         cluster_id=kafka.cluster_id,
         controller_id=call.node,
         topics=[_describe_topic(kafka, name, call) for name in names],
@@ -57,8 +60,9 @@ def describe_partitions(kafka, request, call):
     topics = [_describe_topic(kafka, topic.name, call) for topic in request.topics]
     for topic in topics:
         for partition in topic.partitions:
-            eligible = kafka.find_partition(topic.name, partition.partition_index).eligible
-            partition.eligible_leader_replicas, partition.last_known_elr = sorted(eligible), []
+            shown = kafka.find_shown_partition(kafka.find_partition(topic.name, partition.partition_index))
+            partition.eligible_leader_replicas = sorted(shown.eligible)
+            partition.last_known_elr = [shown.last_leader] if shown.elected is None else []
     return Reply(topics=topics, next_cursor=None)
 
 
