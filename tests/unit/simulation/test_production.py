@@ -45,3 +45,25 @@ def test_a_former_pool_keeps_its_replicas_in_a_zone_in_which_the_new_pool_cannot
         assert "fewer racks" in simulation.get_condition(CLUSTER)["message"]
         nodes.without_machine.clear()
         nodes.play_soon()
+
+
+def test_new_topics_and_partitions_wait_until_a_broker_that_has_dropped_the_defaults_is_repaired():
+    with story("production", 37) as simulation:
+        kafka, reference = simulation.kafka, {"clusterRef": {"name": CLUSTER.name}}
+        new, grown = Key("Topic", CLUSTER.namespace, "payments"), Key("Topic", CLUSTER.namespace, "orders")
+        broker = simulation.cluster.list_brokers()[0]
+        simulation.changes.tune(key="num.replica.fetchers", factor=8)
+        simulation.apply(*grown, reference)
+        simulation.cluster.wait(time="30s")
+        kafka.refuses["IncrementalAlterConfigs"] = "POLICY_VIOLATION"  # so that the repair fails for a while
+        kafka.boot_broker_settings(broker, {}, new_disk=True)
+        simulation.apply(*new, {**reference, "partitions": 12})
+        simulation.apply(*grown, {**reference, "partitions": 24, "allowPartitions": 24})
+        simulation.cluster.wait(time="3m")
+        for topic in (new, grown):
+            assert f"broker {broker} is not using the settings" in simulation.get_condition(topic)["message"]
+        kafka.refuses.clear()
+        simulation.cluster.wait(time="15m")
+        assert [len(kafka.topics[topic.name].partitions) for topic in (new, grown)] == [12, 24]
+        assert simulation.is_ready(new)
+        assert simulation.is_ready(grown)

@@ -83,7 +83,6 @@ class RunningKafka:
                 for change in votes.changes:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
-            # Before partitions are described: a broker that ignores the defaults would report a wrong min ISR.
             config = await apply_dynamic_config(self._context, cluster, admin, observed.desired.brokers, serving)
             view = replace(view, rates=config.rates, problems=config.problems)
             view = replace(view, misconfigured=config.unverified, warnings=config.warnings)

@@ -8,6 +8,7 @@ from typing import Final
 from sluice.api.reasons import Reason
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.ignored_settings import find_ignored_settings_error
 from sluice.journal import audit
 from sluice.kafka.errors import SETTING_REFUSED, KafkaError
 from sluice.manifests.names import RECORD_TOPIC
@@ -61,13 +62,15 @@ def _raise_first(errors: Mapping[str, KafkaError | None]) -> None:
 async def create_targets(current: RestorePass, plan: RestorePlan) -> dict[str, str]:
     """Create the plan's topics, or prepare the empty ones that exist. Returns their ids by name."""
     admin, lifted = current.admin, await find_lifted_settings(current)
-    existing, brokers = await require_empty_targets(current, plan), len((await admin.describe_cluster()).active_brokers)
+    existing, description = await require_empty_targets(current, plan), await admin.describe_cluster()
+    if (error := await find_ignored_settings_error(current.cluster, admin, description)) is not None:
+        raise error
     new, changes = [], {}
     for topic in plan.topics:
         if (found := existing.get(topic.name)) is not None:
             changes[topic.name] = targets.list_running_settings(topic, lifted, found.replication_factor)
         else:
-            replicas = targets.count_replicas(topic, brokers)
+            replicas = targets.count_replicas(topic, len(description.active_brokers))
             settings = targets.list_running_settings(topic, lifted, replicas)
             new.append(NewTopic(topic.name, len(topic.ends), replicas, tuple(settings.items())))
     if changes:

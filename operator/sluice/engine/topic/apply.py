@@ -18,6 +18,7 @@ from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.finalizers import add_finalizer
 from sluice.engine.runtime.holds import all_held_topics
+from sluice.engine.runtime.ignored_settings import find_ignored_settings_error
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.audit import shortening_entry
 from sluice.engine.topic.config_changes import (
@@ -39,6 +40,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.settings.topic_plan import plan_with_constraints
 from sluice.plan.topic.changes import TopicChanges, kafka_name
 from sluice.plan.topic.config_changes import managed_keys
+from sluice.plan.topic.ignored_settings import limit_while_ignored
 from sluice.plan.topic.retention_change import is_retention_waiting
 from sluice.plan.topic.shorter_retention import RetentionCuts, insert_effect
 from sluice.plan.topic.shorter_retention_effect import (
@@ -65,7 +67,8 @@ async def plan_topics(scan: TopicScan) -> None:
 async def apply_topic_plans(scan: TopicScan) -> None:
     """Step: make the planned changes in Kafka, and wait until brokers show the new topics."""
     todo = [(topic, plan) for topic in scan.resources if (plan := scan.plans[topic.key]).due]
-    scan.failures = await _change_topics(scan.context, scan.admin, scan.cluster, todo)
+    todo, waiting = await _defer_while_settings_ignored(scan, todo)
+    scan.failures = waiting | await _change_topics(scan.context, scan.admin, scan.cluster, todo)
     scan.applied = {key: _limit_to_applied(plan, scan.failures.get(key)) for key, plan in scan.plans.items()}
     created = [kafka_name(topic) for topic, plan in todo if plan.create and topic.key not in scan.failures]
     new = await _await_visible(scan.admin, created)
@@ -74,6 +77,20 @@ async def apply_topic_plans(scan: TopicScan) -> None:
         for topic in scan.resources
         if (described := scan.observed[topic.key].topic or new.get(kafka_name(topic))) is not None
     }
+
+
+async def _defer_while_settings_ignored(
+    scan: TopicScan, todo: list[tuple[Topic, TopicChanges]]
+) -> tuple[list[tuple[Topic, TopicChanges]], Errors]:
+    """The plans as far as they may be applied now, and the errors of those that wait for a broker's repair."""
+    limited = {
+        topic.key: limit_while_ignored(plan, scan.observed[topic.key], has_overrides=bool(scan.overrides[topic.key]))
+        for topic, plan in todo
+    }
+    affected = [topic.key for topic, plan in todo if limited[topic.key] is not plan]
+    if not affected or (error := await find_ignored_settings_error(scan.cluster, scan.admin, scan.brokers)) is None:
+        return todo, {}
+    return [(topic, limited[topic.key]) for topic, _ in todo if limited[topic.key].due], dict.fromkeys(affected, error)
 
 
 def _limit_to_applied(plan: TopicChanges, error: Exception | None) -> TopicChanges:

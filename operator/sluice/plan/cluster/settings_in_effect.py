@@ -75,19 +75,42 @@ def _parse(text: str) -> object:
     return {word.strip().lower() for word in text.split(",")}
 
 
+def find_min_isr(reported: ConfigValue | None, stored_default: ConfigValue | None) -> int:
+    """A topic's ``min.insync.replicas``, from the value that any broker reports for it.
+
+    A broker that ignores the defaults reports its own value for topics that have none. Then the higher one counts.
+    """
+    candidates = [reported] if reported is not None and reported.overridden else [reported, stored_default]
+    return max((int(one.value) for one in candidates if one is not None and one.value), default=1)
+
+
 def ignored_settings_problem(settings: BrokerSettings) -> Problem | None:
     """The problem of a cluster whose brokers don't use the stored defaults; None if all do."""
     if not settings.ignored:
         return None
-    first, keys = next(iter(settings.ignored.items()))
-    brokers = name_items("broker", [str(broker) for broker in settings.ignored], "are")
     return Problem(
         Reason.SETTINGS_NOT_IN_EFFECT,
-        f"{brokers} not using the settings of spec.config. On broker {first}, {settings.describe(first, keys)}. Sluice "
-        "moves no replicas to such a broker. If this lasts, search the broker's log for 'could not be applied', and "
-        "correct the setting that the error names",
+        f"{_describe_ignored(settings)}. Sluice moves no replicas to such a broker, and new Topics and partitions "
+        "wait. If this lasts, search the broker's log for 'could not be applied', and correct the setting that the "
+        "error names",
         waiting=True,
     )
+
+
+def explain_waiting_topics(settings: BrokerSettings) -> str | None:
+    """The reason that changes of topics have to wait; None if all brokers that answer use the stored defaults."""
+    if not settings.ignored:
+        return None
+    return (
+        f"{_describe_ignored(settings)}. Such a broker could delete records too early, so new topics, new partitions "
+        "and changes of an inherited retention wait until it is repaired. If this lasts, see the cluster's status"
+    )
+
+
+def _describe_ignored(settings: BrokerSettings) -> str:
+    first, keys = next(iter(settings.ignored.items()))
+    brokers = name_items("broker", [str(broker) for broker in settings.ignored], "are")
+    return f"{brokers} not using the settings of spec.config. On broker {first}, {settings.describe(first, keys)}"
 
 
 def warn_of_own_settings(settings: BrokerSettings) -> list[str]:

@@ -73,6 +73,8 @@ class Replicas(Subject):
             self._copy_soon()
         elif change.kind == "stray folder":
             self._check_deletion(change.subject, change.before)
+        elif change.kind in ("create topic", "partitions") and change.principal is not None:
+            self._check_placement(change.subject, change.before or 0)
 
     def _list_copying(self):
         kafka = self._kafka
@@ -120,6 +122,15 @@ class Replicas(Subject):
             if now - since > REPORT_SECONDS and self._cluster.finished > number + 1:
                 check = "the metric of replication lag shows the followers that lag"
                 self._cluster.report(check, f"it has nothing above 0 for {topic} on broker {node}")
+
+    def _check_placement(self, name, first):
+        """Sluice's own topics are exempt, since they have their own retention."""
+        kafka = self._kafka
+        used = {node for partition in kafka.topics[name].partitions[first:] for node in partition.replicas}
+        ignoring = [one.id for one in kafka.list_serving() if one.id in used and one.stuck_with is not None]
+        if ignoring and not name.startswith("__"):
+            check = "Sluice creates no partitions on a broker that ignores the cluster's settings"
+            self._cluster.report(check, f"topic {name} has new replicas on {ignoring}")
 
     def _check_deletion(self, node, stray):
         topic = self._kafka.topics.get(stray.topic)

@@ -33,3 +33,16 @@ async def test_the_gate_sees_every_partition_that_a_restart_may_disturb():
     kafka.find_partition("on-fenced", 0).isr = [0, 3]  # as told by a broker that hasn't heard of the fencing yet
     state = await read_kafka_state(world.connect())
     assert {partition.name.topic for partition in state.partitions} == {"lagging", "moving", "at-minimum", "on-fenced"}
+
+
+async def test_the_gate_uses_the_stored_minimum_when_a_broker_that_has_dropped_the_defaults_answers():
+    world = World()
+    kafka = world.kafka = world.add_kafka(ADDRESS, brokers=3)
+    for fetchers in (2, 4):
+        kafka.set_broker_config({"min.insync.replicas": 2, "num.replica.fetchers": fetchers})
+    kafka.boot_broker_settings(0, {}, new_disk=True)
+    kafka.create_topic("inheriting", placements=[[0, 1, 2]])
+    kafka.create_topic("own", placements=[[0, 1, 2]], config={"min.insync.replicas": 1})
+    kafka.fall_behind(2)
+    state = await read_kafka_state(world.connect())
+    assert {partition.name.topic: partition.min_isr for partition in state.partitions} == {"inheriting": 2, "own": 1}

@@ -24,9 +24,11 @@ from sluice.plan.cluster.changed_pods import is_same_image
 from sluice.plan.cluster.failover.termination_message import (
     termination_message,
 )
+from sluice.plan.cluster.internal_topic_replicas import MIN_ISR
 from sluice.plan.cluster.kafka_pod import kafka_status, serving_since
 from sluice.plan.cluster.pod_health import pod_health, unready_since
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, PartitionState, RestartNode
+from sluice.plan.cluster.settings_in_effect import find_min_isr
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode
 from sluice.plan.kafka_types import ClusterDescription, QuorumDescription, TopicPartition
@@ -183,7 +185,8 @@ async def kafka_state(
 ) -> KafkaState:
     """State of Kafka for the gate of restarts, with the partitions that a broker's restart may disturb."""
     topics, moving = await snapshot.topics(), await snapshot.reassignments()
-    configs = await snapshot.admin.describe_topic_configs(dict.fromkeys(topics, ("min.insync.replicas",)))
+    configs = await snapshot.admin.describe_topic_configs(dict.fromkeys(topics, (MIN_ISR,)))
+    default = (await snapshot.admin.describe_broker_defaults()).get(MIN_ISR)
     serving = frozenset(broker.id for broker in description.active_brokers)
     shared: dict[frozenset[int], frozenset[int]] = {}
 
@@ -194,8 +197,7 @@ async def kafka_state(
 
     partitions = []
     async for name, topic in iterate_cooperatively(topics.items()):
-        least = configs.get(name, {}).get("min.insync.replicas")
-        min_isr = int(least.value) if least is not None and least.value else 1
+        min_isr = find_min_isr(configs.get(name, {}).get(MIN_ISR), default)
         for partition in topic.partitions:
             replicas, isr = as_set(partition.replicas), as_set(partition.isr)
             place = TopicPartition(name, partition.id)
