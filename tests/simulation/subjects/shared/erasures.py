@@ -12,6 +12,8 @@ from tests.simulation.subjects.shared.clients import RECORD_KEYS
 from tests.simulation.subjects.shared.topics import CUSTOMERS, NAMES, NAMESPACE
 
 _MOST_ERASURES = 2
+_RATIO = "min.cleanable.dirty.ratio"
+_LOWERED = (_RATIO, "min.compaction.lag.ms", "max.compaction.lag.ms")
 _GONE = ("ValuesErased", "Erased", "KeyNotFound")
 _UNDER_WAY = (None, "Searching", "Compacting")
 
@@ -45,6 +47,12 @@ class SharedErasures(Subject):
 
     def prepare(self):
         self.all, self._read = [], 0
+        self._left_lowered = set()
+
+    def notice_restore(self, backup_time, with_statuses):
+        # The manual: if the backup lacks a running Erasure, nobody knows its topic's former settings.
+        topics = self.simulation.kafka.topics
+        self._left_lowered |= {name for name, topic in topics.items() if float(topic.config.get(_RATIO, 1)) == 1e-18}
 
     @action(
         3.5,
@@ -129,6 +137,10 @@ class SharedErasures(Subject):
 
     def check_calm(self):
         simulation = self.simulation
+        for erasure in self._list_unexplained():
+            message = simulation.get_condition(erasure.key).get("message", "")
+            if erasure.topic in self._left_lowered and f"set its {_RATIO} and its compaction lags back" in message:
+                simulation.kafka.set_config(erasure.topic, dict.fromkeys(_LOWERED))
         if waiting := self._list_unexplained():
             # A fault or a jump of the clock may have spoiled a try. The next one comes when its age has doubled.
             simulation.wait(15)
