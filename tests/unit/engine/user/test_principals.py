@@ -168,7 +168,7 @@ async def test_a_former_principal_is_not_ended_for_being_unseen_but_by_max_overl
 
 
 async def test_the_secret_stays_while_a_broker_lacks_the_rights(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(propagation, "ANSWER_SECONDS", 0.01)
+    monkeypatch.setattr(propagation, "ANSWER_SECONDS", 0.5)
     first = await apply_before_keys(world)
     annotate_user(world, "rotate")
     delay_acls(world.kafka, {2: 1000})
