@@ -20,7 +20,7 @@ from typing import Final
 from bench.production.results import PartResult
 from bench.production.soak_namespace import SoakNamespace
 from bench.production.soak_scene import Scene
-from bench.production.soak_schedule import Act, plan_acts
+from bench.production.soak_schedule import Act, pause_archives_for_counts, plan_acts
 from bench.production.soak_servers import start_servers
 from bench.production.soak_usage import Usage, compute_figures, find_main_process, read_usage, summarize
 from e2e.support.environment import OPERATOR_LABELS, RELEASE, SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, prepare, run
@@ -124,6 +124,7 @@ async def _watch_operator(pid: int, scene: Scene, acts: Sequence[Act], seconds: 
     start, reports = time.monotonic(), 0
     samples = [read_usage(pid, 0)]
     tasks = [asyncio.create_task(act.run(scene, seconds)) for act in acts]
+    tasks.append(asyncio.create_task(pause_archives_for_counts(scene, seconds)))
     try:
         while samples[-1].seconds < seconds:
             await asyncio.sleep(_SAMPLE_SECONDS)

@@ -312,6 +312,12 @@ class Scene:
         if results[0] is not None:
             raise ConnectionError(f"a record for {topic} wasn't written: {results[0]}")
 
+    async def pause_archives(self, *, is_paused: bool) -> None:
+        """Have the operator leave both Archives alone, or reconcile them again."""
+        for name in ("main", "second"):
+            annotations = {"sluice.dev/paused": "true" if is_paused else None}
+            await self.space.patch("Archive", name, {"metadata": {"annotations": annotations}})
+
     async def release_hold(self, name: str) -> None:
         """Release a RetentionHold, and delete it."""
         await self.space.patch(

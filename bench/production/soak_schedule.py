@@ -19,6 +19,9 @@ _PLANNED_SHARE: Final = 0.85
 _CALM_SHARE: Final = 0.05
 """Share of the run, three minutes of an hour, in which no act begins before files and threads are counted. Idle
 connections close meanwhile, whose number only tells how large the last burst was."""
+_PAUSED_SECONDS: Final = 45.0
+"""Time for which the Archives are paused before threads are counted. The bucket's client starts threads in bursts,
+and keeps all of them until it has had no request for ten seconds."""
 PAUSE_AFTER_FAILURE: Final = 5.0
 
 
@@ -28,6 +31,18 @@ def avoid_calm(due: float, seconds: float) -> float:
         if counted_at - _CALM_SHARE * seconds <= due < counted_at:
             return counted_at
     return due
+
+
+async def pause_archives_for_counts(scene: Scene, seconds: float) -> None:
+    """Keep the operator from polling the buckets just before each count of a run of this length."""
+    start = time.monotonic()
+    for counted_at in (seconds / 3, seconds):
+        await asyncio.sleep(start + counted_at - _PAUSED_SECONDS - time.monotonic())
+        try:
+            await scene.pause_archives(is_paused=True)
+            await asyncio.sleep(start + counted_at - time.monotonic())
+        finally:
+            await scene.pause_archives(is_paused=False)
 
 
 @dataclass

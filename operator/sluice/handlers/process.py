@@ -10,6 +10,7 @@ import kopf
 import uvloop
 
 from sluice.api.base import build_models
+from sluice.engine.runtime.c_heap import keep_heap_small
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces
@@ -32,6 +33,7 @@ def run_until_signal(operator_type: type[Operator] = Operator) -> int:
         print(f"sluice operator: {error}", file=sys.stderr)
         return 2
     logs.configure_logging(settings.log_level)
+    keep_heap_small()
     return uvloop.run(_run(settings, operator_type))
 
 

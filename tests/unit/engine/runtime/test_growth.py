@@ -2,9 +2,14 @@
 
 import asyncio
 import gc
+import platform
 import re
+import subprocess
+import sys
 from datetime import timedelta
 from pathlib import Path
+
+import pytest
 
 import sluice
 from sluice.api.objects import Key
@@ -35,6 +40,29 @@ def test_the_operator_freezes_its_heap_only_once_since_frozen_cycles_are_never_f
         for call in re.findall(r"gc\.freeze|gc\.callbacks|(?<!def )freeze_heap\(", path.read_text())
     ]
     assert calls == [("python_gc.py", "gc.freeze"), ("process.py", "freeze_heap(")]
+
+
+FRAGMENTING = """
+import time
+from sluice.engine.runtime import c_heap
+
+def count_resident_pages():
+    return int(open("/proc/self/statm").read().split()[1])
+
+buffers = [b"x" * 50_000 for _ in range(2000)]
+in_use, before = buffers[::20] + buffers[-1:], count_resident_pages()
+del buffers
+assert count_resident_pages() > 0.9 * before, "glibc has returned the memory by itself"
+c_heap._TRIM_SECONDS = 0.01
+c_heap.keep_heap_small()
+while count_resident_pages() > before / 2:
+    time.sleep(0.01)
+"""
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="the operator's image has glibc")
+def test_memory_that_is_freed_between_buffers_in_use_goes_back_to_the_system():
+    subprocess.run([sys.executable, "-c", FRAGMENTING], check=True, timeout=50)
 
 
 def test_an_object_that_is_due_in_months_leaves_no_timer_behind_at_each_reconciliation():

@@ -1,0 +1,36 @@
+"""Keeps the memory of a long-running process close to what it uses.
+
+glibc gives each busy thread a heap of its own, and returns freed memory to the system only from the end of a heap.
+The operator's threads and TLS connections come and go in bursts, so each heap would stay as large as it has ever been.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import platform
+import threading
+import time
+from typing import Final
+
+_M_ARENA_MAX: Final = -8
+"""The parameter of ``mallopt`` for the number of heaps."""
+_HEAPS: Final = 2
+"""Threads seldom wait for one another's allocations, since only one runs Python at a time."""
+_TRIM_SECONDS: Final = 30.0
+
+
+def keep_heap_small() -> None:
+    """Have threads share their heaps, and return free memory regularly. Call it before other threads start.
+
+    It does nothing with other C libraries than glibc.
+    """
+    if platform.libc_ver()[0] == "glibc":
+        ctypes.CDLL(None).mallopt(_M_ARENA_MAX, _HEAPS)
+        threading.Thread(target=_trim_regularly, name="trim heap", daemon=True).start()
+
+
+def _trim_regularly() -> None:
+    library = ctypes.CDLL(None)
+    while True:
+        time.sleep(_TRIM_SECONDS)
+        library.malloc_trim(ctypes.c_size_t(0))
