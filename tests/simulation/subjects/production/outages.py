@@ -259,7 +259,10 @@ class Outages(Subject):
             self._blocked_since = None
         elif self._blocked_since is None:
             self._blocked_since = now, cluster.finished
-        elif now - self._blocked_since[0] > _GRACE_SECONDS and cluster.finished > self._blocked_since[1] + 3:
+        elif now - self._blocked_since[0] <= _GRACE_SECONDS:
+            # The clock may jump past the grace. Only later reconciliations can act on its end.
+            self._blocked_since = self._blocked_since[0], cluster.finished
+        elif cluster.finished > self._blocked_since[1] + 3:
             message = self.simulation.get_condition(CLUSTER).get("message")
             check = "while all replicas are in sync and all voters run, drains can go on"
             cluster.report(check, f"{blocked[0]} can't be evicted: {message}")
