@@ -113,10 +113,11 @@ class ConnectionSettings:
         if (tokens := self._tokens_in_use) is not None:
             tokens.require_valid()
 
-    def explain_refusal(self, error: KafkaError) -> KafkaError:
-        """Reword the error about a refused token: add fitting advice, and remove the token if a broker quotes it."""
+    def report_refusal(self, error: KafkaError) -> KafkaError:
+        """Report a refused token to its provider, and reword the error: add fitting advice, and remove the token."""
         if (tokens := self._tokens_in_use) is None or error.code != NOT_ACCEPTED:
             return error
+        tokens.note_refusal()
         message = error.message.replace(tokens.latest.value, "…").replace(NOT_ACCEPTED_ADVICE, _REFUSAL_ADVICE)
         return KafkaUnreachableError(message, code=error.code)
 

@@ -29,6 +29,8 @@ TOKEN_FILES: Final = ("token", "token.json")
 """Keys of a workers' Secret: the token, and its expiry with the extensions."""
 _RENEW_AFTER: Final = 1 / 3
 """Share of a token's life. The rest is for an issuer's outage, and for the kubelet to bring the next one to workers."""
+_REFUSAL_PAUSE: Final = 20.0
+"""Seconds between two renewals for refusals, which come in crowds and may never end."""
 _SHORTEST_PAUSE: Final = 1.0
 _LONGEST_RETRY: Final = 30.0
 _UNKNOWN_LIFE: Final = 900.0
@@ -94,6 +96,9 @@ class Token:
         if self.expired:
             raise TokenError(f"the token expired at {self.expiry}, and the next one hasn't arrived yet")
 
+    def note_refusal(self) -> None:
+        """Do nothing: whoever gave this token also replaces it."""
+
 
 Extensions = tuple[tuple[str, str], ...]
 
@@ -127,6 +132,9 @@ class TokenProvider(Protocol):
     def require_valid(self) -> None:
         """Raise a `TokenError` that says why, if the newest token has expired."""
 
+    def note_refusal(self) -> None:
+        """Note that a broker has refused the newest token."""
+
 
 class TokenSource(Protocol):
     """Issues OAUTHBEARER tokens. Sources that compare equal issue tokens of the same identity."""
@@ -152,6 +160,7 @@ class RenewedToken:
         self.failure: str | None = None
         self.life: float | None = None
         self._token: Token | None = None
+        self._refused_at = 0.0
         self._tried, self._due = asyncio.Event(), asyncio.Event()
         self._task: asyncio.Task[None] | None = None
 
@@ -191,9 +200,14 @@ class RenewedToken:
             self._token, self.life = token, None if token.expires is None else token.expires - time.time()
         self.failure = None
 
-    def renew_now(self) -> None:
-        """Fetch the next token without waiting for its time."""
-        self._due.set()
+    def note_refusal(self) -> None:
+        """Fetch the next token at once, since its issuer may have been corrected or have another signing key.
+
+        Open connections keep working with a refused token, so any client that connects may be the first to notice.
+        """
+        if (now := time.time()) >= self._refused_at + _REFUSAL_PAUSE:
+            self._refused_at = now
+            self._due.set()
 
     async def _renew(self) -> None:
         retry = _SHORTEST_PAUSE

@@ -142,7 +142,7 @@ def _authenticate(kafka, read_settings, where):
     token = settings.tokens.latest.value
     name, expiry = kafka.tokens.get(token), kafka.token_expiries.get(token, math.inf)
     if name is None or expiry <= kafka.now():
-        raise settings.explain_refusal(error_from_code(CODES["SASL_AUTHENTICATION_FAILED"], where))
+        raise settings.report_refusal(error_from_code(CODES["SASL_AUTHENTICATION_FAILED"], where))
     return f"User:{name}", min(expiry, kafka.now() + kafka.longest_token_session)
 
 

@@ -59,3 +59,11 @@ def test_with_an_opaque_token_the_cluster_asks_for_sluices_name_and_then_refuses
         simulation.apply(*key, {"clusterRef": CLUSTER_REF, "authentication": "External", "adoptExisting": True})
         simulation.wait(2)
         assert "robot is the name by which Sluice itself logs in" in simulation.get_condition(key)["message"]
+
+
+def test_a_replay_gets_another_token_after_a_new_signing_key_though_the_clusters_connection_still_works():
+    with story("tokens", 2006258) as simulation:  # its OAuth server issues tokens for an hour
+        simulation.tokens.replace_signing_key()
+        simulation.copies.copy_first(target="compacted", span="all", option="skip superseded", then=90)
+        (job,) = simulation.kubernetes.peek_all("ReplayJob")
+        assert job["status"]["phase"] == "Completed"

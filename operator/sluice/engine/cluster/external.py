@@ -25,7 +25,6 @@ from sluice.journal import audit, group_snapshots, ledger
 from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import (
-    NOT_ACCEPTED,
     NOT_OFFERED,
     SETTING_REFUSED,
     KafkaError,
@@ -83,8 +82,6 @@ async def report_external(
     try:
         description = await admin.describe_cluster()
     except KafkaUnreachableError as error:
-        if error.code == NOT_ACCEPTED:
-            context.clusters.tokens.renew_now(cluster.key)
         raise WaitingError(Reason.KAFKA_UNREACHABLE, error.message, retry_after=30.0) from error
     known = cluster.status.cluster_id
     if known is not None and known != description.cluster_id:

@@ -89,11 +89,6 @@ class TokenLogins:
         """Whether a client's token provider is still the cluster's, and its token hasn't expired. True without one."""
         return provider is None or (not provider.latest.expired and provider is self._tokens.get(key))
 
-    def renew_now(self, key: Key) -> None:
-        """Fetch a new token at once after brokers have refused the present one: its issuer may have been corrected."""
-        if (token := self._tokens.get(key)) is not None:
-            token.renew_now()
-
     def list_warnings(self, key: Key) -> list[str]:
         """The warning about a token that is still valid, and can't be renewed."""
         token = self._tokens.get(key)

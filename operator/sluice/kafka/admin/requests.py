@@ -363,7 +363,7 @@ class RequestChannel:
             cause = error.cause if isinstance(error, _NotSentError) else error
             if isinstance(cause, client_errors.SaslAuthenticationFailedError):
                 await self._drop(manager)  # it never tries a broker again that refused the credentials
-            raise self.settings.explain_refusal(classify_error(cause, what)) from error
+            raise self.settings.report_refusal(classify_error(cause, what)) from error
         except RuntimeError as error:  # closed by another task while this one was about to send
             raise KafkaUnreachableError(f"{what}: {error}") from error
 

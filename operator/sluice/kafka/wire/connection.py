@@ -163,7 +163,7 @@ class Connection:
             request = SaslAuthenticateRequest(auth_bytes=sasl.auth_bytes())
             response = await self._exchange(request, self.version(SaslAuthenticateRequest), proof=True)
             if response.error_code:
-                raise settings.explain_refusal(error_from_code(response.error_code, what, response.error_message))
+                raise settings.report_refusal(error_from_code(response.error_code, what, response.error_message))
             lifetime = response.session_lifetime_ms or 0
             try:
                 sasl.receive(bytes(response.auth_bytes))

@@ -289,7 +289,7 @@ async def test_a_refused_token_is_replaced_for_the_same_client_and_renewal_ends_
     put_cluster(world, _with_login(type="AWS_MSK_IAM", secretName="aws"))
     world.put_secret("kafka", "aws", {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"})
     admin: Any = await clients.connect(REF, "kafka")
-    clients.tokens.renew_now(CLUSTER)
+    admin.settings.tokens.note_refusal()
     await until(lambda: admin.settings.tokens.latest.value == "token-2")
     clients.invalidate(CLUSTER)
     assert await clients.connect(REF, "kafka") is admin
