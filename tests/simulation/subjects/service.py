@@ -97,10 +97,19 @@ class ServiceFaults(Faults):
         is_denied = any((acl.principal, acl.permission) == (OPERATOR_PRINCIPAL, "Deny") for acl in acls)
         if is_denied and "lacks rights" in ready["message"]:
             return  # another subject has taken a right away
+        if key.kind == "Topic" and "conflict topic config" in ready["message"] and self._has_conflicting_lags(key):
+            return
         if key.kind not in lack.kinds:
             simulation.violate("a missing feature costs only the objects that need it", f"{key}: {ready}")
         if not any(name in ready["message"] for name in (*lack.requests, *lack.versions, *lack.settings)):
             simulation.violate("an object says which request or setting is missing", f"{key}: {ready}")
+
+    def _has_conflicting_lags(self, key):
+        """A restored Topic may have an older spec than its topic, which keeps the settings of a later class."""
+        spec = self.simulation.get(key)["spec"]
+        topic = self.simulation.kafka.topics.get(spec.get("topicName", key.name))
+        longest = spec.get("config", {}).get("max.compaction.lag.ms")
+        return bool(topic and longest) and int(topic.config.get("min.compaction.lag.ms", 0)) > int(longest)
 
     def heal(self):
         super().heal()
