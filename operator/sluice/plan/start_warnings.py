@@ -6,9 +6,10 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
+from sluice.plan.group.snapshot import describe_partitions
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_at_time import OlderRecords, TimeStart, list_deleted_records
-from sluice.plan.text import format_count, join_some
+from sluice.plan.text import format_count
 from sluice.plan.times import format_ms, format_time, to_utc
 
 DELETED: Final = "is deleted"
@@ -36,10 +37,10 @@ def warn_of_group_starts(starts: Mapping[TopicPartition, TimeStart], time: datet
     """The warnings for a consumer group that starts at a time."""
     warnings = []
     if deleted := sorted(list_deleted_records(starts)):
-        warnings.append(warn_of_deleted_start(time, _name_partitions(deleted), archive))
+        warnings.append(warn_of_deleted_start(time, describe_partitions(deleted), archive))
     if undated := sorted(place for place, start in starts.items() if start.has_undated):
         warnings.append(
-            f"in {_name_partitions(undated)}, {UNDATED}: the group reads those that follow the last record with an"
+            f"in {describe_partitions(undated)}, {UNDATED}: the group reads those that follow the last record with an"
             " earlier timestamp, and leaves out the others"
         )
     older = {
@@ -51,7 +52,9 @@ def warn_of_group_starts(starts: Mapping[TopicPartition, TimeStart], time: datet
     warnings += [_warn_of_older_records(place, *older[place]) for place in longest[:_MOST_DESCRIBED]]
     if others := sorted(longest[_MOST_DESCRIBED:]):
         count = format_count(sum(older[place][1].until - older[place][0] for place in others), "offset")
-        warnings.append(f"in {_name_partitions(others)}, {UNORDERED} either: there the group reads about {count} more")
+        warnings.append(
+            f"in {describe_partitions(others)}, {UNORDERED} either: there the group reads about {count} more"
+        )
     return warnings
 
 
@@ -64,7 +67,3 @@ def _warn_of_older_records(place: TopicPartition, start: int, older: OlderRecord
         f" partition to offset {older.until}, which skips all of them"
         + (f", although at least {on_time} dated at or after the time" if older.on_time else "")
     )
-
-
-def _name_partitions(places: list[TopicPartition]) -> str:
-    return join_some([str(place) for place in places])

@@ -11,6 +11,7 @@ from enum import StrEnum
 from typing import Final
 
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.text import join_some, name_items
 
 Positions = Mapping[TopicPartition, int]
 _STEM_LENGTH: Final = 100
@@ -45,9 +46,10 @@ class RewoundOffsets:
 
 
 def describe_partitions(places: Sequence[TopicPartition]) -> str:
-    """Partitions in words, the first five by name."""
-    some = ", ".join(map(str, places[:5]))
-    return f"{some} and {len(places) - 5} more" if len(places) > 5 else some
+    """Partitions in words: the first five by name, and the other topics, which would else look unaffected."""
+    named = join_some([str(place) for place in places], 5)
+    others = sorted({place.topic for place in places[5:]} - {place.topic for place in places[:5]})
+    return f"{named} (also in {name_items('topic', others)})" if others else named
 
 
 class SnapshotCause(StrEnum):
