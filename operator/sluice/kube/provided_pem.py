@@ -8,7 +8,7 @@ import ssl
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
-from functools import cache, lru_cache
+from functools import cache
 from typing import Final, TypeVar
 
 from cryptography import x509
@@ -26,6 +26,7 @@ from sluice.plan.certificate_checks import (
     ProvidedKeys,
     chain_of,
 )
+from sluice.plan.recent_results import cache_recent
 
 _BLOCK: Final = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----", re.DOTALL)
 _CURVES: Final = (ec.SECP256R1, ec.SECP384R1, ec.SECP521R1)
@@ -78,7 +79,7 @@ def stored_chain(key_pem: str, pem: str, now: datetime) -> CertificateChain | No
     return chain if isinstance(chain, CertificateChain) else None
 
 
-@lru_cache(maxsize=256)
+@cache_recent(256)
 def issuers_of(pem: str, known_pem: str) -> Sequence[str]:
     """The chain of CAs above a certificate, nearest first, as far as ``known_pem`` has them."""
     known = [x509.load_pem_x509_certificate(cert.encode()) for cert in pki.certificates_in(known_pem)]
@@ -96,7 +97,7 @@ def with_issuers(pem: str, known_pem: str) -> str:
     return "".join(dict.fromkeys([*given, *(issuer for cert in given for issuer in issuers_of(cert, known_pem))]))
 
 
-@lru_cache(maxsize=256)
+@cache_recent(256)
 def _read_provided_keys(key: tuple[str, str], files: tuple[tuple[str, str], ...]) -> ProvidedKeys:
     """Parse a key and its certificates. Cached: every reconciliation reads them, and checking an RSA key is slow."""
     key_pem, public_key = _key(*key)
@@ -111,7 +112,7 @@ def _read_provided_keys(key: tuple[str, str], files: tuple[tuple[str, str], ...]
         raise _UnreadableError(f"a certificate is malformed ({error}). Get a new one") from error
 
 
-@lru_cache(maxsize=256)
+@cache_recent(256)
 def _key_of_an_issuer(key_name: str, public_key: str, files: tuple[tuple[str, str], ...]) -> CertificateDefect | None:
     """A defect if the key belongs to a CA above the first file's certificate, which would else be chosen instead."""
     by_file = [_certificates(name, text) for name, text in files]

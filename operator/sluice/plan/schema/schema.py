@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
 from sluice.manifests.names import content_hash
+from sluice.plan.recent_results import cache_recent
 from sluice.plan.schema.compiled import CompiledSchema
 from sluice.plan.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
 
@@ -139,7 +140,7 @@ def _read_imports(fields: Mapping[str, Any]) -> dict[str, Any]:
     return {**fields, "imports": tuple((name, text) for name, text in fields.get("imports", ()))}
 
 
-@lru_cache(_CACHE_SIZE)
+@cache_recent(_CACHE_SIZE)
 def compile_schema(text: SchemaText) -> CompiledSchema:
     """Compile one version of a schema. Raises a ValueError that says what is invalid."""
     module, name = _COMPILERS[text.format]
