@@ -46,3 +46,11 @@ def test_a_warning_and_an_alert_come_a_week_before_max_overlap_cuts_off_a_client
         (warning,) = [one for one in simulation.notices if one.reason == "LoginEnding"]
         (end,) = [one for one in simulation.notices if one.reason == "LoginEnded"]
         assert (round((end.time - warning.time) / 86_400), "last by 10.0.0.7" in warning.text) == (7, True)
+
+
+def test_a_window_keeps_an_until_consumed_by_that_the_operator_had_no_time_to_apply():
+    with story("policies", 0) as simulation:
+        simulation.lost.lose(delivery="AtMostOnce", protection="window", is_kept=True, death=2)
+        assert (
+            not simulation.kafka.groups.get("reader-of-sms-1") or not simulation.kafka.groups["reader-of-sms-1"].offsets
+        )

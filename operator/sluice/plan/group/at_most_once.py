@@ -38,9 +38,16 @@ def find_topics_kept_for(group: str, bodies: Iterable[Body]) -> set[str]:
     return {
         name_in_kafka(body)
         for body in bodies
-        for part in (body["spec"], body.get("status") or {}, body["spec"].get("former") or {})
-        if group in (part.get("retention") or {}).get("untilConsumedBy", {}).get("groups", ())
+        for retention in _list_retentions(body)
+        if group in retention.get("untilConsumedBy", {}).get("groups", ())
     }
+
+
+def _list_retentions(body: Body) -> list[Body]:
+    """The retention that is asked for, and the one in effect. A Topic may be deleted before its change is applied."""
+    former = body["spec"].get("former") or {}
+    parts = body["spec"], body.get("status") or {}, former.get("spec") or {}, former
+    return [part.get("retention") or {} for part in parts]
 
 
 def describe_start_at_end(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
