@@ -51,6 +51,5 @@ def test_a_warning_and_an_alert_come_a_week_before_max_overlap_cuts_off_a_client
 def test_a_window_keeps_an_until_consumed_by_that_the_operator_had_no_time_to_apply():
     with story("policies", 0) as simulation:
         simulation.lost.lose(delivery="AtMostOnce", protection="window", is_kept=True, death=2)
-        assert (
-            not simulation.kafka.groups.get("reader-of-sms-1") or not simulation.kafka.groups["reader-of-sms-1"].offsets
-        )
+        group = simulation.kafka.groups.get("reader-of-sms-1")
+        assert group is None or not group.offsets
