@@ -148,7 +148,9 @@ class Records(Subject):
     def follow(self, name, meanwhile):
         simulation = self.simulation
         arguments = "topic", "tail", name, "--from", "Earliest", "-f", "-o", "json"
-        look = simulation.person.run(name, meanwhile, *arguments, follow_seconds=4)
+        # Offsets come without a topic's id, so a new topic with the same ends is noticed only within ten seconds.
+        seconds = 15 if meanwhile[0] == "new topic" else 4
+        look = simulation.person.run(name, meanwhile, *arguments, follow_seconds=seconds)
         shown = simulation.person.read_records(look)
         recent = simulation.now - 2
         due = {
