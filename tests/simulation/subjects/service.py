@@ -97,6 +97,9 @@ class ServiceFaults(Faults):
         is_denied = any((acl.principal, acl.permission) == (OPERATOR_PRINCIPAL, "Deny") for acl in acls)
         if is_denied and "lacks rights" in ready["message"]:
             return  # another subject has taken a right away
+        leaderless = (one.place for one in simulation.kafka.list_partitions() if one.leader is None)
+        if any(f"partition {topic}-{number} has no leader" in ready["message"] for topic, number in leaderless):
+            return  # another subject has stopped its brokers
         if key.kind == "Topic" and "conflict topic config" in ready["message"] and self._has_conflicting_lags(key):
             return
         if key.kind not in lack.kinds:
