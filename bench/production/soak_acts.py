@@ -62,7 +62,7 @@ async def change_vault_token(scene: Scene, _: int) -> None:
 
 async def change_registry_token(scene: Scene, _: int) -> None:
     """The operator sends the new token to the registry."""
-    token = await scene.renew_registry_token()
+    token = await scene.renew_token("registry")
     await _expect_request(scene, scene.servers.registry_relay, token, scene.space.touch("Topic", "orders"))
 
 
@@ -74,7 +74,7 @@ async def change_oauth_client(scene: Scene, number: int) -> None:
 
 async def change_prometheus_token(scene: Scene, _: int) -> None:
     """The operator sends the new token with a query of the upgrade's analysis."""
-    await _expect_request(scene, scene.servers.prometheus_relay, await scene.renew_prometheus_token())
+    await _expect_request(scene, scene.servers.prometheus_relay, await scene.renew_token("prometheus"))
 
 
 async def change_aws_key(scene: Scene, number: int) -> None:

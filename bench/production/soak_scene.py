@@ -104,10 +104,10 @@ class Scene:
         await self.space.put_secret("vault", {"token": token, "ca.crt": self._make_ca_bundle()})
         return token
 
-    async def renew_registry_token(self) -> str:
-        """Returns the token."""
+    async def renew_token(self, name: str) -> str:
+        """Returns the token, for a stand-in that accepts any."""
         token = secrets.token_hex(16)
-        await self.space.put_secret("registry", {"token": token, "ca.crt": self._make_ca_bundle()})
+        await self.space.put_secret(name, {"token": token, "ca.crt": self._make_ca_bundle()})
         return token
 
     async def renew_oauth_client(self) -> str:
@@ -116,12 +116,6 @@ class Scene:
         texts = {"clientId": CLIENT_ID, "clientSecret": secret, "ca.crt": self._make_ca_bundle()}
         await self.space.put_secret("oauth", texts)
         return secret
-
-    async def renew_prometheus_token(self) -> str:
-        """Returns the token."""
-        token = secrets.token_hex(16)
-        await self.space.put_secret("prometheus", {"token": token, "ca.crt": self._make_ca_bundle()})
-        return token
 
     async def renew_aws_key(self) -> str:
         """Returns the key's id."""
@@ -160,10 +154,10 @@ class Scene:
             await self.renew_bucket_login(name)
         fingerprint, password = await self.renew_root_key(), await self.renew_password()
         await self.renew_vault_token()
-        await self.renew_registry_token()
+        await self.renew_token("registry")
         await self.renew_oauth_client()
         await self.renew_listener_certificate()
-        await self.renew_prometheus_token()
+        await self.renew_token("prometheus")
         await self.renew_aws_key()
         for name in ("listeners-ca", "users-ca"):
             await self.renew_company_ca(name)
