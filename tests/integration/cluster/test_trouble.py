@@ -14,6 +14,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.metadata import decode_secret
+from sluice.manifests.protection import unprotected_node_ids
 from sluice.plan.kafka_types import QuorumDescription, Reassignment, TopicPartition
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -160,7 +161,8 @@ async def test_controllers_that_kafka_cannot_remove_get_no_successors_so_that_th
     assert (status["version"], status["listeners"]) == ("4.3.1", before["status"]["listeners"])
     assert (world.nodes.kafka.voters, world.nodes.revisions()) == ({0, 1, 2}, pods)
     [budget] = await world.list("PodDisruptionBudget", "policy/v1")
-    assert budget["spec"]["maxUnavailable"] == 0
+    # The former pool is healthy, so the refused edit doesn't block drains. All its nodes stay protected.
+    assert (budget["spec"]["maxUnavailable"], unprotected_node_ids(budget)) == (1, set())
 
     await apply_cluster(world, version="4.3.1")
     await settle_cluster(world)
