@@ -6,10 +6,9 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
-from sluice.plan.group.snapshot import describe_partitions
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_at_time import OlderRecords, TimeStart, list_deleted_records
-from sluice.plan.text import format_count
+from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import format_ms, format_time, to_utc
 
 DELETED: Final = "is deleted"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from sluice.plan.kafka_types import TopicPartition
+
 _NAMED: Final = 5
 
 
@@ -42,6 +44,13 @@ def join_some(items: Sequence[str], most: int = _NAMED) -> str:
     """Join the first ``most`` items with commas, and count the rest: ``a, b, c, d, e and 2 more``."""
     more = len(items) - most
     return ", ".join(items[:most]) + (f" and {more} more" if more > 0 else "")
+
+
+def describe_partitions(places: Sequence[TopicPartition]) -> str:
+    """Partitions in words: the first five by name, and the other topics, which would else look unaffected."""
+    named = join_some([str(place) for place in places])
+    others = sorted({place.topic for place in places[_NAMED:]} - {place.topic for place in places[:_NAMED]})
+    return f"{named} (also in {name_items('topic', others)})" if others else named
 
 
 def format_bytes(size: int) -> str:

@@ -10,11 +10,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from sluice.api.objects import Body
-from sluice.plan.group.snapshot import describe_partitions
 from sluice.plan.group.start_positions import KnownTopics, added_partitions, partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import name_in_kafka
-from sluice.plan.text import name_items
+from sluice.plan.text import describe_partitions, name_items
 
 
 def find_second_starts(

@@ -10,10 +10,10 @@ from typing import Final
 from sluice.api.duration import milliseconds
 from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
-from sluice.plan.group.snapshot import Positions, RewoundOffsets, Snapshot, describe_partitions
+from sluice.plan.group.snapshot import Positions, RewoundOffsets, Snapshot
 from sluice.plan.group.start_positions import KnownTopics, partitions_of
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.text import name_items
+from sluice.plan.text import describe_partitions, name_items
 from sluice.plan.times import describe_duration, format_time
 
 Topics = Mapping[str, TopicDescription]

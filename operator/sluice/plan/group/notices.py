@@ -11,10 +11,10 @@ from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode
 from sluice.plan.group.lag import PartitionEnds
-from sluice.plan.group.snapshot import Positions, describe_partitions
+from sluice.plan.group.snapshot import Positions
 from sluice.plan.group.start_positions import KnownTopics, added_partitions, partitions_of, recreated_topics
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.text import format_count, name_items
+from sluice.plan.text import describe_partitions, format_count, name_items
 from sluice.plan.times import LOSS_REPORTED_FOR, format_time
 
 _SUCCESSIVE: Final = frozenset({Reason.OFFSETS_LOST, Reason.OFFSETS_RESTORED})

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Final
 
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.text import join_some, name_items
 
 Positions = Mapping[TopicPartition, int]
 _STEM_LENGTH: Final = 100
@@ -43,13 +42,6 @@ class RewoundOffsets:
     at: datetime
     topic_ids: Mapping[str, str]
     positions: Positions
-
-
-def describe_partitions(places: Sequence[TopicPartition]) -> str:
-    """Partitions in words: the first five by name, and the other topics, which would else look unaffected."""
-    named = join_some([str(place) for place in places], 5)
-    others = sorted({place.topic for place in places[5:]} - {place.topic for place in places[:5]})
-    return f"{named} (also in {name_items('topic', others)})" if others else named
 
 
 class SnapshotCause(StrEnum):

@@ -8,9 +8,9 @@ from datetime import datetime, timedelta
 
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.group_snapshots import GroupSnapshotAt
-from sluice.plan.group.snapshot import Snapshot, describe_partitions, is_of_consumer_group, snapshot_cause
+from sluice.plan.group.snapshot import Snapshot, is_of_consumer_group, snapshot_cause
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.text import format_count
+from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import describe_duration, format_rfc3339, to_utc
 
 Reference = str | GroupSnapshotAt

@@ -1,8 +1,8 @@
 """Notices that a later release has written, before its upgrade was rolled back."""
 
 from sluice.plan.group.notices import stored_notices
-from sluice.plan.group.snapshot import describe_partitions
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.text import describe_partitions
 
 
 def test_fields_and_reasons_of_a_later_release_are_passed_over():

@@ -39,29 +39,31 @@ def track_upgraded_nodes(
     Idle nodes that nothing waits for follow, if they have been ready with the new revision: that must not be forgotten,
     or the revision would be blamed for their lost machines.
     """
-    before = {(node.id, node.since): node for node in known}
-    places = {member.node.id: place for place, member in enumerate(sort_upgraded(members))}
-    tracked = [
-        (member, before.get((member.node.id, since)) or UpgradedNode(id=member.node.id, since=since))
-        for member in sorted(members, key=lambda member: places.get(member.node.id, 0))
-        if member.since is not None and not member.rolling_back
-        for since in (format_time(member.since),)
-    ]
-    started = {
-        node.id
-        for member, node in tracked
-        if member.ready or node.ready or node.was_ready or node.caught_up or node.interruptions
-    }
+    records = _find_records(members, known)
+    started = {member.node.id for member in members if _has_started(member, records.get(member.node.id))}
     behind = _count_lag(members, kafka)
     around = Surroundings(members, kafka, started, behind, is_soaking)
-    watched = [
-        # A stale pod isn't of the new revision yet.
-        node if member.node.why_stale is not None else _track_node(member, node, around, behind[node.id], policy, now)
-        for member, node in tracked
-        if node.id in places
-    ]
-    idle = [node for _, node in tracked if node.id in started and node.id not in places]
-    return [*watched, *(UpgradedNode(id=node.id, since=node.since, was_ready=True) for node in idle)]
+    tracked: list[UpgradedNode] = []
+    for member in sort_upgraded(members):
+        node = records.pop(member.node.id)
+        is_stale = member.node.why_stale is not None  # its pod isn't of the new revision yet
+        tracked.append(node if is_stale else _track_node(member, node, around, behind[node.id], policy, now))
+    idle = [node for node in records.values() if node.id in started]
+    return [*tracked, *(UpgradedNode(id=node.id, since=node.since, was_ready=True) for node in idle)]
+
+
+def _find_records(members: Sequence[UpgradeNode], known: Iterable[UpgradedNode]) -> dict[int, UpgradedNode]:
+    """The record of each upgraded node, by its id. A node that was upgraded again gets a new one."""
+    before = {(node.id, node.since): node for node in known}
+    upgrades = [(one.node.id, format_time(one.since)) for one in members if one.since and not one.rolling_back]
+    return {id_: before.get((id_, since)) or UpgradedNode(id=id_, since=since) for id_, since in upgrades}
+
+
+def _has_started(member: UpgradeNode, node: UpgradedNode | None) -> bool:
+    """Whether a node has ever been ready with the new revision."""
+    if node is None:
+        return False
+    return bool(member.ready or node.ready or node.was_ready or node.caught_up or node.interruptions)
 
 
 def _track_node(

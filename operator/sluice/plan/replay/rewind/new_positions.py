@@ -13,7 +13,7 @@ from sluice.api.choices import OnExpired
 from sluice.api.group_snapshots import GroupSnapshotAt, SnapshotAt
 from sluice.api.replay_rewind import RESERVED_GROUPS, SHOWN, Edge, Rewind, RewindStatus, RewoundPosition
 from sluice.manifests.names import content_hash
-from sluice.plan.group.snapshot import Positions, Snapshot, describe_partitions
+from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.group.snapshot_choice import (
     Reference,
     describe_chosen_snapshot,
@@ -25,7 +25,7 @@ from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
 from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_group_starts
-from sluice.plan.text import format_count
+from sluice.plan.text import describe_partitions, format_count
 from sluice.plan.times import format_rfc3339, guess_time, to_utc
 
 MAX_COMMIT_BYTES: Final = 900_000
