@@ -43,6 +43,7 @@ from sluice.plan.times import format_time
 logger = logging.getLogger(__name__)
 
 _TOPIC_RETRY_SECONDS: Final = 5.0
+_READ_AGAIN_SECONDS: Final = 1.0
 
 
 async def complete_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -52,6 +53,9 @@ async def complete_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     """
     context, plan = current.context, current.entry.plan
     positions = await fence_workers(context, job, current.kafkas.target, plan)
+    if not is_copy_complete(plan, positions):
+        # Kafka deletes the positions with their topic, which may have happened meanwhile. The next pass tells that.
+        return ReplayReport(requeue_after=_READ_AGAIN_SECONDS)
     measured, _ = measure_progress(plan, positions, None, context.clock())
     await _enter_end(job, current, LedgerState.COMPLETED, measured)
     return reports.report_completed(job, plan, measured)

@@ -133,7 +133,7 @@ def _check_positions(positions: Mapping[Place, CommittedPosition], floor: Mappin
     if gone:
         some = ", ".join(map(_name_place, gone[:5]))
         of = f"the committed position of {'partition' if len(gone) == 1 else 'partitions'} {some}"
-        why = "expired, or somebody reset or deleted its group"
+        why = "expired, or somebody reset or deleted its group, or deleted the target topic"
         return ReplayDecision(ReplayStep.FAIL, Reason.POSITION_LOST, f"{of} is gone: it {why}; {FROM_THERE}")
     back = [
         f"partition {_name_place(place)} went back from {least} to {positions[place].offset}"
