@@ -9,6 +9,7 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import Key
+from sluice.engine.replay import control
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.ledger import LedgerState
@@ -231,6 +232,20 @@ async def test_it_is_completed_when_readers_of_the_target_see_its_last_records_t
     await world.job.reconcile()
     assert world.job.phase == "Completed"
     assert world.traces.did[-2:] == ["transactions of 3 ended", "entered completed"]
+
+
+async def test_positions_that_vanish_while_a_replay_completes_are_reported_as_lost(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def delete_target(*_: object) -> None:
+        world.traces.positions.clear()
+
+    await start_replay(world)
+    world.traces.at(100, 100, 100)
+    monkeypatch.setattr(control, "end_transactions", delete_target)
+    await world.job.reconcile(2)
+    assert condition(world, "Failed")[1] == "PositionLost"
+    assert LedgerState.COMPLETED not in world.traces.ledger
 
 
 # -- what is left behind -----------------------------------------------------------------------------------------------
