@@ -30,6 +30,13 @@ class ReplayChecks(Subject):
         self._history = self.simulation.clients.history
         self._read, self._last_offsets = defaultdict(int), {}
         self._routes, self._judged = set(), set()
+        self._closed_by_lost_windows = set()
+
+    def notice_restore(self, backup_time, with_statuses):
+        # The manual: a window that began after the backup leaves its ACL in Kafka, which somebody has to remove.
+        acls, topics = self.simulation.kafka.acls, self.simulation.topics
+        closed = {acl.name for acl in acls if (acl.operation, acl.permission) == ("Write", "Deny")}
+        self._closed_by_lost_windows |= {name for name in closed if not topics.find_open_window(name)}
 
     def check(self):
         for history in self._history.topics.values():
@@ -40,8 +47,11 @@ class ReplayChecks(Subject):
             if replay.phase == "Completed" and "source" in replay.spec and self._may_judge(replay):
                 self._judged.add(replay)
                 self._check_whole(replay)
-            if replay.phase == "Failed" and "a right is missing" in replay.words:
+            if replay.phase == "Failed" and "a right is missing" in replay.words and not self._is_shut_out(replay):
                 self.simulation.violate("a replay that fails names the true cause", f"{replay.key}: {replay.words}")
+
+    def _is_shut_out(self, replay):
+        return any(f"producing to {name}-" in replay.words for name in self._closed_by_lost_windows)
 
     def _read_partition(self, history, partition):
         stable = history.topic.partitions[partition].stable_end
