@@ -30,15 +30,17 @@ class ReplayChecks(Subject):
         self._history = self.simulation.clients.history
         self._read, self._last_offsets = defaultdict(int), {}
         self._routes, self._judged = set(), set()
-        self._closed_by_lost_windows = set()
+        self._open_windows, self._closed_by_lost_windows = {}, set()
 
     def notice_restore(self, backup_time, with_statuses):
         # The manual: a window that began after the backup leaves its ACL in Kafka, which somebody has to remove.
-        acls, topics = self.simulation.kafka.acls, self.simulation.topics
-        closed = {acl.name for acl in acls if (acl.operation, acl.permission) == ("Write", "Deny")}
-        self._closed_by_lost_windows |= {name for name in closed if not topics.find_open_window(name)}
+        for name, window in self._open_windows.items():
+            if window not in {body["metadata"]["name"] for body in self.simulation.topics.list_windows(name)}:
+                self._closed_by_lost_windows.add(name)
 
     def check(self):
+        windows = {name: self.simulation.topics.find_open_window(name) for name in NAMES}
+        self._open_windows = {name: body["metadata"]["name"] for name, body in windows.items() if body}
         for history in self._history.topics.values():
             for partition, written in history.written.items() if history.name in NAMES else ():
                 if self._read[history, partition] < len(written):
