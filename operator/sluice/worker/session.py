@@ -98,7 +98,7 @@ class Session:
     ) -> None:
         """The session opens and closes ``source`` and ``sink``. Scans are kept in ``seen_keys`` and ``pointers``.
 
-        ``on_progress`` is called at each commit, at each wait that the rate asks for, and while a scan advances.
+        ``on_progress`` is called when positions advance, at waits that the rate asks for, and while a scan advances.
         """
         self._assignment = assignment
         self._shard = shard
@@ -108,6 +108,7 @@ class Session:
         self._on_progress = on_progress
         self._stop = False
         self._renew = False
+        self._has_advanced = False
         self._wake = asyncio.Event()
         self._source = source
         self._sink = sink
@@ -290,12 +291,15 @@ class Session:
         positions = {p.committed_as: p.as_position() for p in moving}
         began = self._transaction_start = self._transaction_start or time.monotonic()
         await self._sink.commit(positions, self._check)
+        advances = any(p.dirty for p in moving)
         for p in moving:
             p.committed = positions[p.committed_as].offset
         self._transaction_start = None
         if recommit:
             self._recommitted = time.monotonic()
-        self._on_progress()
+        if advances:
+            self._has_advanced = True
+            self._on_progress()
         if self._spans is not None:
             self._spans.send_commit(began, lambda: self.counts)
 
@@ -330,7 +334,11 @@ class Session:
             raise error
         # Waiting for the pace isn't a stall.
         if self._rate.wait() or all(p.done or p.waits for p in self.partitions):
-            self._note_progress()
+            self._moved = time.monotonic()
+            # A session first waits for what the former one has tried to write. If that counted as progress, a worker
+            # whose writes all fail would never give up.
+            if self._has_advanced or self._rate.pause() or not self._rate.wait():
+                self._on_progress()
         idle = time.monotonic() - self._moved
         if idle > self._limits.stall_seconds:
             waiting = [f"{p.source} at offset {p.fetch_offset} of {p.end}" for p in self.partitions if not p.done]
