@@ -21,7 +21,7 @@ from kafka.protocol.producer import (
     TxnOffsetCommitRequest,
 )
 
-from sluice.kafka.record_errors import FencedError, PositionLostError, RefusedError
+from sluice.kafka.record_errors import DeniedError, FencedError, PositionLostError, RefusedError
 from sluice.plan.replay.position.offset_metadata import Counts, pause_of
 from sluice.worker import credential_renewal, lifecycle, session
 from sluice.worker.assignment import Slice, WorkerLimits
@@ -210,6 +210,19 @@ async def test_a_worker_that_gives_up_leaves_no_transaction_open(request_type: A
         with pytest.raises(error):
             await run(brokers, assignment(brokers, limits=LONG))
         assert not brokers.transaction.open
+
+
+async def test_a_worker_with_a_pace_gives_up_if_the_target_denies_all_its_writes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lifecycle, "_DENIED_SECONDS", 0.0)
+    pace = tmp_path / "pace.json"
+    pace.write_text(Rates(records=1).to_json())
+    async with Brokers() as brokers:
+        brokers.write_source(end=1, per_batch=1)
+        brokers.script(ProduceRequest, *(["TOPIC_AUTHORIZATION_FAILED"] * 3))
+        with pytest.raises(DeniedError, match="a right is missing"):
+            await Worker(assignment(brokers, end=1), Path("/nowhere"), 0, pace).run()
 
 
 async def test_a_target_whose_limit_was_lowered_has_whole_transactions_and_gets_the_rest_once_it_is_raised() -> None:
