@@ -49,6 +49,9 @@ class MemoryBucket:
     ``lost_answers``: so many of the next writes take effect, and raise ``BucketUnreachableError``, as when
     reading back fails too. ``requests`` has every action with its name. ``after_write`` gets those of each object
     that was created or deleted.
+
+    A listing takes one request for each ``page_size`` entries that it passes; with ``hidden``, each version and delete
+    marker is an entry. ``listings`` has the folder, the ``limit`` and the number of names of each.
     """
 
     versioned: bool = True
@@ -61,10 +64,12 @@ class MemoryBucket:
     ignores_conditions: bool = False
     ignores_locks: bool = False
     lost_answers: int = 0
+    page_size: int = 1000
     before: Hook | None = None
     after_write: Callable[[str, str], None] | None = None
     objects: dict[str, list[StoredVersion]] = field(default_factory=dict)
     requests: list[tuple[str, str]] = field(default_factory=list)
+    listings: list[tuple[str, int | None, int]] = field(default_factory=list)
     _numbers: itertools.count[int] = field(default_factory=lambda: itertools.count(1))
 
     def open(self, lock: BucketLock | None = None, *, may_delete: bool = True) -> MemoryStore:
@@ -182,11 +187,21 @@ class MemoryStore:
     async def list(
         self, prefix: str, *, after: str | None = None, limit: int | None = None, hidden: bool = False
     ) -> list[str]:
-        await self.bucket.receive("list", prefix)
-        folder = f"{prefix.strip('/')}/".lstrip("/")
-        names = [name for name in self.bucket.objects if name.startswith(folder) and name > (after or "")]
-        shown = self._find_oldest if hidden else self.bucket.read
-        return sorted(name for name in names if shown(name) is not None)[:limit]
+        bucket, folder = self.bucket, f"{prefix.strip('/')}/".lstrip("/")
+        await bucket.receive("list", prefix)
+        shown = self._find_oldest if hidden else bucket.read
+        found, entries = [], 0
+        for name in sorted(name for name in bucket.objects if name.startswith(folder) and name > (after or "")):
+            if len(found) == limit:
+                break
+            is_shown = shown(name) is not None
+            entries += len(bucket.objects[name]) if hidden else is_shown
+            if is_shown:
+                found.append(name)
+        for _ in range((entries - 1) // bucket.page_size):
+            await bucket.receive("list", prefix)
+        bucket.listings.append((folder, limit, len(found)))
+        return found
 
     async def delete(self, name: str) -> None:
         await self.bucket.receive("delete", name)

@@ -63,7 +63,7 @@ transaction                 transactional id             its state; ``cause`` is
 acl, password, quota        principal; (name, mechanism) the Acl, the Credential or None; the quotas
 ==========================  ===========================  ==========================================================
 
-Other kinds are group config, broker config, replicas, feature, voter, broker and controller.
+Other kinds are group config, broker config, replicas, feature, voter, broker, controller and disk full.
 
 **Hooks and faults**
 
@@ -77,6 +77,8 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 - ``protected_settings``: keys that a policy refuses in new and changed topics; ``hidden_topics``: unknown to Metadata.
 - ``copies_slowly``: a reassignment that adds replicas runs until ``finish_reassignments()``; else it ends at once.
   ``finish_reassignment(partition)`` ends one. ``partition.extra_bytes`` gives a partition a size without records.
+- ``limit_disks(bytes)``: disks get this size, and fill up. A broker without room for a batch stops, and as the leader
+  answers KAFKA_STORAGE_ERROR. ``brokers[id].most_used_bytes`` is the peak. Without this, a disk only tells its size.
 - ``fall_behind(node, places, missing_bytes=)`` takes followers out of sync until ``catch_up(node)``. With
   ``catches_up_slowly``, so does a stop of their broker.
 - ``brokers[id].strays``: the folders of replicas that were moved or deleted while the broker was down.

@@ -48,6 +48,7 @@ class Broker:
 
     Attributes:
         other_bytes: the room that other files take on its disk.
+        most_used_bytes: the most that its disk has held, since `limit_disks`.
         config: its own dynamic settings.
         properties: the file that it started with; None if it shares the cluster's ``static_config``.
         stuck_with: the settings that it goes on using while it can't apply the stored ones.
@@ -60,6 +61,7 @@ class Broker:
     fenced: bool = False
     disk_bytes: int = 100 * 2**30
     other_bytes: int = 0
+    most_used_bytes: int = 0
     config: dict[str, str] = field(default_factory=dict)
     strays: list[Stray] = field(default_factory=list)
     unassigned: list[Stray] = field(default_factory=list)
@@ -91,6 +93,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
         self.next_producer_id = 1000
         self.journal = []
         self.rolls_every_batch = True
+        self.disks_fill_up = False
         self.copies_slowly = False
         self.catches_up_slowly = False
         self.stopped_controllers = {}

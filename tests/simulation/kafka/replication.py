@@ -32,6 +32,24 @@ class ReplicationActs:
         replicas = sum(partition.measure_replica(node) for partition in self.list_partitions(node))
         return replicas + broker.other_bytes + sum(stray.size for stray in broker.strays)
 
+    def limit_disks(self, disk_bytes):
+        """Give each broker a disk of this size, which fills up."""
+        self.disks_fill_up = True
+        for broker in self.brokers.values():
+            broker.disk_bytes = disk_bytes
+
+    def take_disk_space(self, partition, size):
+        """Stop the brokers that have no room for a batch, as Kafka does when its only log directory fails."""
+        leader = partition.leader
+        for broker in [self.brokers[node] for node in partition.isr]:
+            if (used := self.count_used_bytes(broker.id) + size) > broker.disk_bytes:
+                self.note("disk full", broker.id, used - size, None)
+                self.stop_broker(broker.id)
+            else:
+                broker.most_used_bytes = max(broker.most_used_bytes, used)
+        if not self.is_serving(leader):
+            raise RefusalError("KAFKA_STORAGE_ERROR")
+
     def elect(self, partition, *, preferred=False):
         """Bring a partition's leader and in-sync replicas in line with the brokers that serve."""
         adding = partition.moving[0] if partition.moving else ()

@@ -201,3 +201,14 @@ async def test_faults_reach_the_client(kafka, admin):
     kafka.unreachable = True
     with pytest.raises(KafkaUnreachableError):
         await admin.describe_topics()
+
+
+def test_a_broker_whose_disk_fills_up_stops_and_its_partitions_refuse_the_batch(kafka):
+    kafka.limit_disks(1500)
+    kafka.produce("orders", 0, bytes(1000))
+    partition = kafka.topics["orders"].partitions[0]
+    with pytest.raises(RefusalError, match="KAFKA_STORAGE_ERROR"):
+        kafka.produce("orders", 0, bytes(1000))
+    assert (partition.end, partition.leader) == (1, None)
+    assert [change.subject for change in kafka.journal if change.kind == "disk full"] == partition.replicas
+    assert kafka.brokers[partition.replicas[0]].most_used_bytes == partition.size
