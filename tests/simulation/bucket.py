@@ -282,11 +282,11 @@ class MemoryVault:
 
     async def wrap(self, archive_id: str, key: bytes) -> WrappedKey:
         keys = await self._receive("wrap", archive_id)
-        return WrappedKey(TRANSIT, max(keys), encrypt_to_text(keys[max(keys)], key, archive_id))
+        return WrappedKey(TRANSIT, max(keys), f"vault:v{max(keys)}:{encrypt_to_text(keys[max(keys)], key, '')}")
 
     async def unwrap(self, archive_id: str, wrapped: WrappedKey) -> bytes:
         keys = await self._receive("unwrap", archive_id)
-        if (key := decrypt_text(keys.get(wrapped.version, b""), wrapped.text, archive_id)) is None:
+        if (key := decrypt_text(keys.get(wrapped.version, b""), wrapped.text.rpartition(":")[2], "")) is None:
             raise ArchiveKeyError("the key manager can't decrypt a keyring. Restore its key from a backup")
         return key
 

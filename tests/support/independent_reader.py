@@ -16,17 +16,20 @@ from kafka.record.default_records import DefaultRecordBatch
 
 
 class IndependentReader:
-    """``objects`` are the archive's bytes by name, and ``root_key`` has 32 bytes."""
+    """``objects`` are the archive's bytes by name, and ``root_key`` has 32 bytes, or a transit key's by version."""
 
-    def __init__(self, objects: Mapping[str, bytes], root_key: bytes) -> None:
+    def __init__(self, objects: Mapping[str, bytes], root_key: bytes | Mapping[int, bytes]) -> None:
         self.objects, self.keys = objects, {}
         identity = json.loads(objects["archive.json"])
         assert (identity["kind"], identity["format"]) == ("SluiceArchive", 1)
         self.id = identity["id"]
         for name in {name.split("/")[1]: name for name in self._list("keys/")}.values():
             ring = json.loads(objects[name])
-            assert ring["root"] == hashlib.sha256(root_key).hexdigest()[:16]
-            data_key = _open_box(root_key, ring["text"], self.id)
+            if ring["root"] == "transit":  # what Vault's decrypt does
+                data_key = _open_box(root_key[ring["version"]], ring["text"].split(":")[2], "")
+            else:
+                assert ring["root"] == hashlib.sha256(root_key).hexdigest()[:16]
+                data_key = _open_box(root_key, ring["text"], self.id)
             for *key_id, key in json.loads(_open_box(data_key, ring["sealed"], f"{self.id}/{name}"))["keys"]:
                 self.keys[tuple(key_id)] = base64.b64decode(key)
         self.amendments = {"timeline": [], "erased": [], "replaced": [], "expiry": [{"first_commit": 1, "kept": {}}]}
