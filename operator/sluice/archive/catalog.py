@@ -10,11 +10,11 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from sluice.archive.chain import AmendmentChain, CommitChain, find_named_commit
+from sluice.archive.chunk_walk import ChunkWalk, has_chunk, may_share_chunks
 from sluice.archive.commit_tree import CommitTree, explain_lost_commit
 from sluice.archive.errors import ArchiveError, DamagedArchiveError, NameTakenError
 from sluice.archive.listings import ListingWriter, apply_listing
 from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, choose_runs, cover_commits
-from sluice.kafka.records.leader_epochs import UNKNOWN
 from sluice.plan.archive.amendments import Amendment, Amendments, ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, Gap, KeyId, PartitionId
 
@@ -170,41 +170,16 @@ class Catalog:
         Take from a chunk only offsets below its ``end``, which may be lowered, and from the ``end`` of the chunk
         before, or the range's start. A lowered one has no ``epoch``. `extents` tells the offsets that are passed over.
         """
-        left = {place: runs[::-1] for place, runs in (await self._choose(ranges, as_of, newest_copy)).items()}
-        positions = {place: runs[-1].first for place, runs in left.items()}
+        walk = ChunkWalk(self.tree, self.replace_chunks, await self._choose(ranges, as_of, newest_copy))
+        async with aclosing(walk.by_commit()) as commits:
+            async for found in commits:
+                for chunk in found:
+                    if isinstance(chunk, Chunk):
+                        yield chunk
 
-        def has_next(summary: CommitSummary) -> bool:
-            return any(
-                run.first <= positions[place] < run.end and _may_share_chunks(run, left[place][-1])
-                for place, run in summary.runs
-                if place in left
-            )
-
-        while left:  # a base has lower offsets in later commits, so a partition may need another pass
-            before = dict(positions)
-            first = min(runs[-1].first_commit for runs in left.values())
-            last = max(run.last_commit for runs in left.values() for run in runs)
-            walk = self.tree.walk(cover_commits(first, last), {place.topic_id for place in left}, has_next)
-            async with aclosing(walk) as commits:
-                async for commit in commits:
-                    for chunk in sorted(await self.replace_chunks(commit), key=attrgetter("first")):
-                        place, runs = chunk.place, left.get(chunk.place)
-                        if runs and chunk.first <= positions[place] < chunk.end and _has(runs[-1], commit, chunk):
-                            positions[place] = chunk.end
-                            if chunk.end > runs[-1].end:
-                                chunk = chunk._replace(end=runs[-1].end, epoch=UNKNOWN)
-                            if chunk.end == runs[-1].end:
-                                runs.pop()
-                                positions[place] = runs[-1].first if runs else chunk.end
-                            if not runs:
-                                del left[place]
-                            yield chunk
-                    if not left:
-                        return
-            if positions == before:
-                raise DamagedArchiveError(
-                    f"commits {first} to {last} lack chunks that their summaries name; verify the archive"
-                )
+    async def walk_for_restore(self, ranges: OffsetRanges, commit: int) -> ChunkWalk:
+        """The chunks that a restore of this commit's point reads, as in `chunks`. The walk goes on after damage."""
+        return ChunkWalk(self.tree, self.replace_chunks, await self._choose(ranges, commit, True), passes_damage=True)
 
     async def stored_chunks(
         self, topic_id: str, key: KeyId | None = None, *, as_of: int | None = None
@@ -332,7 +307,7 @@ class Catalog:
 
         def may_have_better(summary: CommitSummary) -> bool:
             return any(
-                part.first < run.end and run.first < part.end and _may_share_chunks(run, part)
+                part.first < run.end and run.first < part.end and may_share_chunks(run, part)
                 for place, part in summary.runs
                 if fits(part)
                 for run in chosen.get(place, ())
@@ -349,7 +324,7 @@ class Catalog:
                     runs = chosen.get(chunk.place, [])
                     for index, run in enumerate(runs):
                         start, end = max(run.first, chunk.first), min(run.end, chunk.end)
-                        if start < end and _has(run, commit, chunk):
+                        if start < end and has_chunk(run, commit.number, chunk):
                             found[chunk.place] = chunk._replace(end=end), end if backwards else start
                             del runs[index:]  # only runs before this one can have a better chunk
                             break
@@ -358,11 +333,3 @@ class Catalog:
                 if not chosen:
                     break
         return found
-
-
-def _has(run: ChunkRun, commit: ArchiveCommit, chunk: Chunk) -> bool:
-    return run.base == chunk.base and run.first_commit <= commit.number <= run.last_commit
-
-
-def _may_share_chunks(one: ChunkRun, other: ChunkRun) -> bool:
-    return one.base == other.base and one.first_commit <= other.last_commit and other.first_commit <= one.last_commit

@@ -53,10 +53,12 @@ class CommitTree:
         *,
         backwards: bool = False,
         whole: bool = False,
+        on_damage: Callable[[int, DamagedArchiveError], None] | None = None,
     ) -> AsyncGenerator[ArchiveCommit]:
         """The commits of ``blocks``, except those whose summary ``enter`` refuses when their turn has come.
 
         Unless ``whole``, commits have no positions, and summaries have their ``runs`` in place of ``partitions``.
+        With ``on_damage``, a commit that can't be read is passed to that by its number, and the walk goes on.
         """
         ahead = list(blocks) if backwards else list(blocks)[::-1]
         fetched: dict[CommitBlock, bytes | None] = {}
@@ -67,8 +69,15 @@ class CommitTree:
             await asyncio.sleep(0)
             data = fetched.pop(block := ahead.pop())
             if block.level == 0:
-                data = data or await self._require(block.name)
-                yield self._chain.decode(block.last, data, wanted, with_positions=whole)
+                try:
+                    data = data or await self._require(block.name)
+                    commit = self._chain.decode(block.last, data, wanted, with_positions=whole)
+                except DamagedArchiveError as error:
+                    if on_damage is None:
+                        raise
+                    on_damage(block.last, error)
+                else:
+                    yield commit
             elif (summary := self._decode_summary(block, data, wanted, whole)) is None or enter(summary):
                 ahead += block.split() if backwards else block.split()[::-1]
 

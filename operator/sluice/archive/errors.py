@@ -28,7 +28,11 @@ class KeyManagerUnreachableError(ArchiveError):
 
 
 class DamagedArchiveError(ArchiveError):
-    """An object is missing or changed, or a chain is broken."""
+    """An object is missing or changed, or a chain is broken. ``name`` is the object's below the prefix, if known."""
+
+    def __init__(self, message: str, name: str = "") -> None:
+        super().__init__(message)
+        self.name = name
 
 
 class NewerFormatError(ArchiveError):

@@ -61,5 +61,5 @@ async def apply_listing(
             listed = decode_chunks(page, rows)
     offsets = [(chunk.place, chunk.first, chunk.end, chunk.base) for chunk in chunks if chunk.key == key]
     if offsets != [(chunk.place, chunk.first, chunk.end, chunk.base) for chunk in listed]:
-        raise DamagedArchiveError(f"the object {listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}")
+        raise DamagedArchiveError(f"the object {listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}", listing)
     return [listed.pop(0) if chunk.key == key else chunk for chunk in chunks]

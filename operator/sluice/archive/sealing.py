@@ -44,7 +44,7 @@ def parsing(name: str) -> Iterator[None]:
     try:
         yield
     except (LookupError, TypeError, ValueError, AttributeError, cramjam.DecompressionError) as error:
-        raise DamagedArchiveError(f"the object {name} is malformed ({error!r}); {RESTORE_OBJECT}") from error
+        raise DamagedArchiveError(f"the object {name} is malformed ({error!r}); {RESTORE_OBJECT}", name) from error
 
 
 def refuse_newer_format(name: str) -> NewerFormatError:
@@ -97,7 +97,7 @@ class SealedObjects:
     async def require(self, name: str) -> bytes:
         """As `fetch`, for an object that must exist."""
         if (data := await self.fetch(name)) is None:
-            raise DamagedArchiveError(f"the object {name} is missing; {RESTORE_OBJECT}")
+            raise DamagedArchiveError(f"the object {name} is missing; {RESTORE_OBJECT}", name)
         return data
 
     async def create(self, name: str, document: Document) -> bytes:
@@ -122,4 +122,6 @@ class SealedObjects:
                 return cipher.decrypt(_NONCE, memoryview(data)[_HEADER.size :], self._label(name, data[: _HEADER.size]))
             except InvalidTag:
                 pass  # the same error as for a wrong header
-        raise DamagedArchiveError(f"the object {name} was changed, or belongs to another archive; {RESTORE_OBJECT}")
+        raise DamagedArchiveError(
+            f"the object {name} was changed, or belongs to another archive; {RESTORE_OBJECT}", name
+        )

@@ -28,6 +28,7 @@ from sluice.plan.replay.position.offset_metadata import (
     PartitionOwner,
     bookmarks_of,
     is_replay_commit,
+    note_of,
     pause_of,
     position_owner,
     producers_of,
@@ -64,7 +65,9 @@ async def read_positions(
 def _parse_position(at: OffsetAndMetadata) -> CommittedPosition:
     pause = WorkerPause.read(pause_of(at.metadata))
     counts, owner, transaction = Counts.parse(at.metadata), position_owner(at.metadata), transaction_of(at.metadata)
-    return CommittedPosition(at.offset, counts, pause, owner, transaction, at.leader_epoch, bookmarks_of(at.metadata))
+    return CommittedPosition(
+        at.offset, counts, pause, owner, transaction, at.leader_epoch, bookmarks_of(at.metadata), note_of(at.metadata)
+    )
 
 
 def _to_offset(at: CommittedPosition) -> OffsetAndMetadata:

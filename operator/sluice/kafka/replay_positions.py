@@ -18,11 +18,13 @@ from sluice.plan.replay.position.offset_metadata import (
     bookmarks_of,
     event_time_of,
     is_replay_commit,
+    note_of,
     pause_of,
     position_owner,
     producers_of,
     transaction_of,
 )
+from sluice.plan.replay.position.restore_note import NO_NOTE, RestoreNote
 
 TRANSACTION_TIMEOUT_MS: Final = 60_000
 
@@ -56,12 +58,15 @@ class Position:
     committed_in: ProducerIdentity | None = None
     leader_epoch: int = UNKNOWN
     bookmarks: tuple[int, ...] = ()
+    note: RestoreNote = NO_NOTE
 
     @property
     def metadata(self) -> str:
         """Metadata that is committed with the offset."""
         by = "" if self.committed_in is None else str(self.committed_in)
-        return self.counts.to_offset_metadata(self.producers, self.pause, self.event, self.owner, by, self.bookmarks)
+        return self.counts.to_offset_metadata(
+            self.producers, self.pause, self.event, self.owner, by, self.bookmarks, self.note.to_text()
+        )
 
     def require(self, owner: PartitionOwner | None, place: TopicPartition) -> None:
         """Check that the worker ``owner`` may continue the partition ``place`` from this position.
@@ -82,7 +87,9 @@ class Position:
         counts, producers, owner = Counts.parse(metadata), producers_of(metadata), position_owner(metadata)
         by = ProducerIdentity.read(transaction_of(metadata))
         pause, event = pause_of(metadata), event_time_of(metadata)
-        return cls(offset, counts, producers, pause, event, owner, by, leader_epoch, bookmarks_of(metadata))
+        return cls(
+            offset, counts, producers, pause, event, owner, by, leader_epoch, bookmarks_of(metadata), note_of(metadata)
+        )
 
 
 class ShardTransactions(Transactions):

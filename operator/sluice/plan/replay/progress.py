@@ -17,6 +17,7 @@ from sluice.api.replay_validation import InvalidRecord
 from sluice.manifests.workers import OUTAGE_EXIT_CODES
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, NOTHING, NUMBERS, Counts, PartitionOwner
 from sluice.plan.replay.position.pause import WorkerPause
+from sluice.plan.replay.position.restore_note import NO_NOTE, DamagedRange, RestoreNote
 from sluice.plan.workers.pods import JobState, WorkerExit
 
 FROM_THERE: Final = (
@@ -46,6 +47,13 @@ class CommittedPosition:
     transaction: str = ""
     leader_epoch: int = -1
     bookmarks: tuple[int, ...] = ()
+    note: RestoreNote = NO_NOTE
+
+    @property
+    def damage(self) -> DamagedRange | None:
+        """The damaged offsets before which a restore's worker has stopped this partition, until it gets past them."""
+        damage = self.note.damage
+        return damage if damage is not None and self.offset < damage.end else None
 
 
 @dataclass(frozen=True)

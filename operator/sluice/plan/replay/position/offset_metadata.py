@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from typing import Any, Final, NamedTuple
 
+from sluice.plan.replay.position.restore_note import RestoreNote
+
 _LEFT_OUT: Final = {
     "filtered": "f",
     "superseded": "s",
@@ -27,7 +29,8 @@ _COUNTS: Final = re.compile(
     + "".join(rf"(?:;{letter}=(?P<{name}>\d+))?" for name, letter in _LEFT_OUT.items())
     + r"(?:;c=(?P<checksum>\d+))?(?:;k=(?P<copies>\d+))?"
     + r"(?:;by=(?P<producers>[\d,]+))?(?:;w=(?P<owner>\d+\.\d+))?(?:;in=(?P<transaction>\d+\.\d+))?"
-    + r"(?:;m=(?P<bookmarks>[\d,]+))?(?:;h=(?P<pause>[^;]*))?(?:;t=(?P<event>-?\d+))?(?:;eg=(?P<samples>.*))?",
+    + r"(?:;m=(?P<bookmarks>[\d,]+))?(?:;n=(?P<note>\d+,[01](?:,\d+,\d+,[^;]+)?))?"
+    + r"(?:;h=(?P<pause>[^;]*))?(?:;t=(?P<event>-?\d+))?(?:;eg=(?P<samples>.*))?",
     re.DOTALL,
 )
 """Samples come last: their text may have anything in it."""
@@ -118,7 +121,8 @@ class Counts:
         superseded, present: left out since the target has a newer record of the key, or the same record.
         invalid: records whose values failed validation; ``samples`` has some of these and of the unroutable.
         exhausted, unroutable, unresolvable: dead letters that were replayed too often, have no allowed origin, or
-            point to a deleted record.
+            point to a deleted record. In a restore, ``unresolvable`` are the offsets of damaged objects that were
+            skipped with consent, and ``samples`` name some of these objects.
         expired: offsets, with or without records, that retention deleted before they were copied.
         checksum: the sum of the written batches' CRC-32C, which doesn't depend on their order or their worker.
     """
@@ -146,6 +150,7 @@ class Counts:
         owner: PartitionOwner | None = None,
         transaction: str = "",
         bookmarks: Sequence[int] = (),
+        note: str = "",
     ) -> str:
         """Serialize the counts as the metadata of a committed offset, with as many samples as fit.
 
@@ -156,6 +161,7 @@ class Counts:
             owner: the partition's worker, after a reassignment.
             transaction: the producer id and epoch of the committing transaction.
             bookmarks: ascending offsets of the target, as in `plan.replay.position.bookmarks`.
+            note: the text of a `RestoreNote`.
         """
         text = f"r={self.records};b={self.bytes}"
         text += "".join(f";{letter}={count}" for name, letter in _LEFT_OUT.items() if (count := getattr(self, name)))
@@ -171,6 +177,8 @@ class Counts:
             text += f";in={transaction}"
         if bookmarks:
             text += f";m={','.join(str(after - before) for before, after in pairwise((0, *bookmarks)))}"
+        if note:
+            text += f";n={note}"
         if pause:
             text += f";h={pause}"
         if event is not None:
@@ -230,6 +238,12 @@ def bookmarks_of(metadata: str | None) -> tuple[int, ...]:
     """The offsets of the target in a committed offset's metadata; empty if it has none."""
     match = _COUNTS.fullmatch(metadata) if metadata and ";m=" in metadata else None
     return tuple(accumulate(map(int, match["bookmarks"].split(",")))) if match and match["bookmarks"] else ()
+
+
+def note_of(metadata: str | None) -> RestoreNote:
+    """The note of a restore's worker in a committed offset's metadata."""
+    match = _COUNTS.fullmatch(metadata) if metadata and ";n=" in metadata else None
+    return RestoreNote.read((match["note"] or "") if match else "")
 
 
 def pause_of(metadata: str | None) -> str:

@@ -1,0 +1,191 @@
+"""The walk along an archive's commits that finds the chunks of chosen runs, in the order in which they are read."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Awaitable, Callable, Container, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, replace
+from operator import attrgetter
+from typing import NamedTuple
+
+from sluice.archive.chain import commit_name
+from sluice.archive.commit_tree import CommitTree
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.summaries import ChunkRun, CommitSummary, cover_commits
+from sluice.kafka.records.leader_epochs import UNKNOWN
+from sluice.plan.archive.commits import ArchiveCommit, Chunk, PartitionId
+
+
+class DamagedOffsets(NamedTuple):
+    """The offsets ``[first, end)`` of a partition, which can't be read because these ``objects`` are damaged."""
+
+    place: PartitionId
+    first: int
+    end: int
+    objects: tuple[str, ...]
+
+
+@dataclass(slots=True, eq=False)
+class _Cursor:
+    """The offset that a partition needs next, the ``run`` that has it, and the ``later`` runs from the last on.
+
+    Attributes:
+        is_in_step: this pass has seen all commits of the run so far. Otherwise the run has to wait for the next pass.
+        unreadable: damaged objects of the run's commits since its last chunk.
+    """
+
+    place: PartitionId
+    offset: int
+    run: ChunkRun
+    later: list[ChunkRun]
+    is_in_step: bool = True
+    unreadable: tuple[str, ...] = ()
+
+
+class ChunkWalk:
+    """Finds the chunks of ``runs``, which ascend in each partition. Its memory doesn't depend on their length.
+
+    ``replace_chunks`` applies the amendments to a commit. With ``passes_damage``, a commit or listing that can't be
+    read yields `DamagedOffsets` for the partitions that needed it; otherwise it raises `DamagedArchiveError`.
+    """
+
+    def __init__(
+        self,
+        tree: CommitTree,
+        replace_chunks: Callable[[ArchiveCommit], Awaitable[Sequence[Chunk]]],
+        runs: Mapping[PartitionId, Sequence[ChunkRun]],
+        *,
+        passes_damage: bool = False,
+    ) -> None:
+        self._tree, self._replace_chunks, self._passes_damage = tree, replace_chunks, passes_damage
+        self._cursors = {place: _Cursor(place, of[0].first, of[0], list(of[:0:-1])) for place, of in runs.items()}
+        self._is_after_damage = False
+
+    def drop(self, place: PartitionId) -> None:
+        """Find no more chunks of this partition."""
+        self._cursors.pop(place, None)
+
+    async def by_commit(self) -> AsyncGenerator[list[Chunk | DamagedOffsets]]:
+        """The chunks of one commit after the other: in the order of their packs, as far as their offsets allow."""
+        cursors = self._cursors
+        while cursors:  # a base has lower offsets in later commits, so a partition may need another pass
+            before = {place: cursor.offset for place, cursor in cursors.items()}
+            first = min(cursor.run.first_commit for cursor in cursors.values())
+            last = max(run.last_commit for cursor in cursors.values() for run in (cursor.run, *cursor.later))
+            for cursor in cursors.values():
+                cursor.is_in_step = True
+            topics, on_damage = {place.topic_id for place in cursors}, self._note_damage
+            walk = self._tree.walk(
+                cover_commits(first, last), topics, self._has_next, on_damage=on_damage if self._passes_damage else None
+            )
+            async with aclosing(walk) as commits:
+                async for commit in commits:
+                    if found := self._take(commit.number, await self._read_chunks(commit)):
+                        yield found
+                    if not cursors:
+                        return
+            if found := self._end_damaged_runs(last + 1):
+                yield found
+            if cursors and before == {place: cursor.offset for place, cursor in cursors.items()}:
+                raise DamagedArchiveError(
+                    f"commits {first} to {last} lack chunks that their summaries name; verify the archive"
+                )
+
+    def _has_next(self, summary: CommitSummary) -> bool:
+        return any(
+            (run.first <= cursor.offset or bool(cursor.unreadable))
+            and cursor.offset < run.end
+            and may_share_chunks(run, cursor.run)
+            for place, run in summary.runs
+            if (cursor := self._cursors.get(place)) is not None
+        )
+
+    async def _read_chunks(self, commit: ArchiveCommit) -> Sequence[Chunk]:
+        """A commit's chunks with the amendments applied. A damaged listing costs only the chunks of its own topic."""
+        try:
+            return await self._replace_chunks(commit)
+        except DamagedArchiveError:
+            if not self._passes_damage:
+                raise
+        chunks: list[Chunk] = []
+        for topic_id in sorted({chunk.place.topic_id for chunk in commit.chunks}):
+            own = [chunk for chunk in commit.chunks if chunk.place.topic_id == topic_id]
+            try:
+                chunks += await self._replace_chunks(replace(commit, chunks=own))
+            except DamagedArchiveError as error:
+                self._note_damage(commit.number, error, {chunk.place for chunk in own})
+        return chunks
+
+    def _note_damage(
+        self, number: int, error: DamagedArchiveError, places: Container[PartitionId] | None = None
+    ) -> None:
+        """Note that a commit can't be read. The next chunk of each partition shows whether it had one there."""
+        name, self._is_after_damage = error.name or commit_name(number), True
+        for place, cursor in self._cursors.items():
+            is_in_run = cursor.is_in_step and cursor.run.first_commit <= number <= cursor.run.last_commit
+            if is_in_run and name not in cursor.unreadable and (places is None or place in places):
+                cursor.unreadable += (name,)
+
+    def _take(self, number: int, chunks: Sequence[Chunk]) -> list[Chunk | DamagedOffsets]:
+        """Those of a commit's chunks that come next."""
+        found = self._end_damaged_runs(number) if self._is_after_damage else []
+        cursors, others = self._cursors, []
+        for chunk in chunks:  # nearly all chunks are the next of their partition, in the middle of a run
+            if (cursor := cursors.get(chunk.place)) is None:
+                continue
+            run = cursor.run
+            if chunk.first == cursor.offset < chunk.end < run.end and has_chunk(run, number, chunk):
+                cursor.offset, cursor.is_in_step, cursor.unreadable = chunk.end, True, ()
+                found.append(chunk)
+            else:
+                others.append(chunk)
+        # Stored order where it does no harm, so that neighbours in a pack are read together.
+        if len({chunk.place for chunk in others}) < len(others):
+            others.sort(key=attrgetter("first"))
+        for chunk in others:
+            if (cursor := cursors.get(chunk.place)) is not None and has_chunk(cursor.run, number, chunk):
+                found += self._take_other(cursor, number, chunk)
+        return found
+
+    def _take_other(self, cursor: _Cursor, number: int, chunk: Chunk) -> list[Chunk | DamagedOffsets]:
+        """Handle a chunk of the cursor's run that follows damage, or that lies at or beyond one of its ends."""
+        found: list[Chunk | DamagedOffsets] = []
+        if cursor.unreadable and chunk.first > cursor.offset:
+            found.append(self._pass_damage(cursor, min(chunk.first, cursor.run.end), number))
+        cursor.unreadable = ()
+        is_needed = cursor.place in self._cursors and chunk.first <= cursor.offset < chunk.end
+        if is_needed and has_chunk(cursor.run, number, chunk):
+            found.append(chunk if chunk.end <= cursor.run.end else chunk._replace(end=cursor.run.end, epoch=UNKNOWN))
+            self._advance(cursor, found[-1].end, number)
+        return found
+
+    def _end_damaged_runs(self, number: int) -> list[Chunk | DamagedOffsets]:
+        """The rests of runs that have ended before the commit ``number``, and whose last chunks are unreadable."""
+        after_damage = [cursor for cursor in self._cursors.values() if cursor.unreadable]
+        self._is_after_damage = bool(after_damage)
+        return [self._pass_damage(one, one.run.end, number) for one in after_damage if one.run.last_commit < number]
+
+    def _pass_damage(self, cursor: _Cursor, end: int, number: int) -> DamagedOffsets:
+        damaged = DamagedOffsets(cursor.place, cursor.offset, end, cursor.unreadable)
+        self._advance(cursor, end, number)
+        return damaged
+
+    def _advance(self, cursor: _Cursor, offset: int, number: int) -> None:
+        cursor.offset, cursor.is_in_step, cursor.unreadable = offset, True, ()
+        if offset < cursor.run.end:
+            return
+        if not cursor.later:
+            del self._cursors[cursor.place]
+            return
+        cursor.run = cursor.later.pop()
+        cursor.offset, cursor.is_in_step = cursor.run.first, cursor.run.first_commit > number
+
+
+def has_chunk(run: ChunkRun, number: int, chunk: Chunk) -> bool:
+    """Whether a chunk of the commit ``number`` is of the run's copy, and in its commits."""
+    return run.base == chunk.base and run.first_commit <= number <= run.last_commit
+
+
+def may_share_chunks(one: ChunkRun, other: ChunkRun) -> bool:
+    """Whether two runs of a partition are of the same copy, and have a commit in common."""
+    return one.base == other.base and one.first_commit <= other.last_commit and other.first_commit <= one.last_commit
