@@ -125,9 +125,7 @@ class AmendmentChain:
         with parsing(name):
             earlier = None
             if number % FAN_OUT == 0:
-                earlier = Amendments()
-                for value in document["earlier"]:
-                    earlier = earlier.add(decode_amendment(value, name))
+                earlier = Amendments().add(*(decode_amendment(value, name) for value in document["earlier"]))
                 earlier = replace(earlier, count=number - 1)
             amendment = decode_amendment(document["amendment"], name)
             return AmendmentLink(amendment, require_type(str, document["previous"]), digest_of(data), earlier)

@@ -1,21 +1,34 @@
-"""Reads, decrypts and checks everything in an archive that hasn't expired."""
+"""Reads, decrypts and checks everything in an archive that hasn't expired.
+
+That can take days, and nothing waits for it. The operator adds an amendment before it deletes an object or drops a key,
+so a finding counts only if the archive has no new amendment afterwards.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
-from typing import Final
+from functools import partial
+from typing import Final, TypeVar
 
 from sluice.archive.chain import (
     FAN_OUT,
+    AmendmentLink,
     amendment_name,
     commit_name,
     find_last_link,
     refuse_broken_link,
     summary_name,
 )
-from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError
+from sluice.archive.errors import (
+    ArchiveKeyError,
+    BucketUnreachableError,
+    DamagedArchiveError,
+    KeyManagerUnreachableError,
+)
+from sluice.archive.keyrings import Keyrings
 from sluice.archive.packs import open_chunk
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.sealing import parsing
@@ -23,12 +36,21 @@ from sluice.archive.summaries import CommitSummary, decode_summary, summarize_co
 from sluice.concurrent_tasks import iterate_cooperatively, run_concurrently
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
-from sluice.plan.archive.amendments import Amendments
-from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, Pack, PartitionId, count_covered
+from sluice.plan.archive.amendments import Amendment, Amendments
+from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, KeyId, Pack, PartitionId, count_covered
+
+T = TypeVar("T")
 
 MOST_FINDINGS: Final = 1000
-_COMMITS_AT_ONCE: Final = 4
-"""Each has one pack in memory."""
+_FEWEST_COMMITS: Final = 4
+_MOST_COMMITS: Final = 64
+_PARTITIONS_AT_ONCE: Final = 16_000
+"""Commits are checked side by side, as many as have this number of partitions together. That bounds their memory."""
+_LARGE_BYTES: Final = 512 * 1024
+_LARGE_AT_ONCE: Final = 4
+"""So many reads of more than `_LARGE_BYTES` are in memory."""
+_PAUSES: Final = (1.0, 5.0, 30.0)
+"""Seconds before a check is tried again. One of millions of requests will fail, and a new pod would begin anew."""
 
 
 @dataclass(frozen=True)
@@ -84,6 +106,15 @@ class ArchiveVerification:
         elif finding.place is not None or not any(finding.message.startswith(one.message) for one in self.findings):
             self.findings.append(finding)
 
+    def add(self, part: ArchiveVerification) -> None:
+        """Add the findings and amounts of one check."""
+        for finding in part.findings:
+            self.note(finding)
+        self.chunks += part.chunks
+        self.records += part.records
+        self.size += part.size
+        self.unlisted += part.unlisted
+
     @contextmanager
     def noting(self, name: str) -> Iterator[None]:
         """Note damage to an object, and go on after the block."""
@@ -111,6 +142,7 @@ class _Verifier:
         self._on_progress = on_progress
         self._result = ArchiveVerification()
         self._has_amendments = True
+        self._large_reads = asyncio.Semaphore(_LARGE_AT_ONCE)
         self._open_blocks: dict[int, CommitSummary] = {}
         """By level, the summary of the block so far, if all its commits were intact."""
 
@@ -119,8 +151,7 @@ class _Verifier:
         await self._repository.keyrings.index_keys()
         with result.noting("keys"):
             await self._repository.keyrings.list_keys()
-        with result.noting("commits"):
-            await catalog.refresh()
+        await self._confirm(self._find_head)
         await self._check_amendments()
         result.first_commit = catalog.first_commit
         if catalog.head:
@@ -128,10 +159,81 @@ class _Verifier:
         else:
             result.last_commit = await find_last_link(self._store, "commits", result.first_commit - 1)
         self._on_progress(result)
+        await self._check_commits()
+        await self._confirm(self._check_point)
+        return result
+
+    async def _confirm(self, check: Callable[[ArchiveVerification], Awaitable[T]]) -> T:
+        """Run a check until it finds nothing, or nothing has changed meanwhile. Only that run counts."""
+        catalog, pauses = self._catalog, list(_PAUSES)
+
+        def count_changes() -> tuple[int, int]:
+            return catalog.amendments.count, len(catalog.commit_chain.objects.index_keys)
+
+        while True:
+            before, found = count_changes(), ArchiveVerification()
+            try:
+                value = await check(found)
+                if found.findings:
+                    await self._catch_up()
+            except (BucketUnreachableError, KeyManagerUnreachableError):
+                if not pauses:
+                    raise
+                await asyncio.sleep(pauses.pop(0))
+                continue
+            if not found.findings or count_changes() == before:
+                self._result.add(found)
+                return value
+
+    async def _catch_up(self) -> None:
+        """Read new amendments. Raises `ArchiveKeyError` if the root key was rotated, or Vault's token has ended."""
+        repository = self._repository
+        with suppress(DamagedArchiveError):  # `_find_head` reports that, at the start and at the end
+            await Keyrings(self._store, repository.identity.archive_id, repository.keyrings.root_key).index_keys()
+        for _ in range(2 if self._has_amendments else 0):  # a new index key may come between the two reads
+            with suppress(DamagedArchiveError, ArchiveKeyError):
+                await self._catalog.refresh_amendments()
+                return
+
+    async def _find_head(self, found: ArchiveVerification) -> None:
+        with found.noting("commits"):
+            await self._catalog.refresh()
+
+    async def _check_amendments(self) -> None:
+        chain, result = self._catalog.amendment_chain, self._result
+        last = await find_last_link(self._store, "amendments", chain.amendments.count)
+        total = Amendments()
+        previous: str | None = ""
+        for at in range(1, last + 1, FAN_OUT):
+            numbers, since = range(at, min(at + FAN_OUT, last + 1)), list[Amendment]()
+            links = await run_concurrently(*(self._confirm(partial(self._read_amendment, n)) for n in numbers))
+            for number, link in zip(numbers, links, strict=True):
+                is_broken = link is not None and previous not in (None, link.previous)
+                if link is not None and link.earlier is not None:
+                    total = total.add(*since)
+                    is_broken |= total.count == number - 1 and not _agree(link.earlier, total)
+                    total, since = link.earlier, []
+                if is_broken:
+                    result.note(ArchiveFinding(amendment_name(number), str(refuse_broken_link(amendment_name(number)))))
+                since += [link.amendment] if link else []
+                previous = link.digest if link else None
+            total = total.add(*since)
+        if result.findings and not chain.amendments.count:  # the rest spares findings about expired objects
+            chain.amendments, self._has_amendments = total, False
+
+    async def _read_amendment(self, number: int, found: ArchiveVerification) -> AmendmentLink | None:
+        with found.noting(name := amendment_name(number)):
+            await self._fetch(name, found)
+            return await self._catalog.amendment_chain.read(number)
+        return None
+
+    async def _check_commits(self) -> None:
+        result, at_once = self._result, _FEWEST_COMMITS
         previous: str | None = "" if result.first_commit == 1 else None
-        for at in range(result.first_commit, result.last_commit + 1, _COMMITS_AT_ONCE):
-            numbers = range(at, min(at + _COMMITS_AT_ONCE, result.last_commit + 1))
-            for number, commit in zip(numbers, await run_concurrently(*map(self._check_commit, numbers)), strict=True):
+        while (at := result.first_commit + result.commits) <= result.last_commit:
+            numbers = range(at, min(at + at_once, result.last_commit + 1))
+            commits = await run_concurrently(*(self._confirm(partial(self._check_commit, n)) for n in numbers))
+            for number, commit in zip(numbers, commits, strict=True):
                 if commit and previous is not None and commit.previous != previous:
                     result.note(ArchiveFinding(commit_name(number), str(refuse_broken_link(commit_name(number)))))
                     self._open_blocks.clear()
@@ -139,28 +241,11 @@ class _Verifier:
                     self._open_blocks.clear()
                 else:
                     await self._check_summaries(summarize_commit(commit))
+                    room = _PARTITIONS_AT_ONCE // max(1, len(commit.positions), len(commit.chunks))
+                    at_once = max(_FEWEST_COMMITS, min(room, _MOST_COMMITS))
                 previous = commit.digest if commit else None
                 result.commits += 1
             self._on_progress(result)
-        with result.noting("commits"):
-            await self._check_point()
-        return result
-
-    async def _check_amendments(self) -> None:
-        chain, result = self._catalog.amendment_chain, self._result
-        total = Amendments()
-        previous: str | None = ""
-        for number in range(1, await find_last_link(self._store, "amendments", chain.amendments.count) + 1):
-            link, name = None, amendment_name(number)
-            with result.noting(name):
-                await self._fetch(name, result)
-                link = await chain.read(number)
-                whole = total.count == number - 1
-                if previous not in (None, link.previous) or (whole and link.earlier not in (None, total)):
-                    raise refuse_broken_link(name)
-            total, previous = ((link.earlier or total).add(link.amendment), link.digest) if link else (total, None)
-        if result.findings and not chain.amendments.count:  # the rest spares findings about expired objects
-            chain.amendments, self._has_amendments = total, False
 
     async def _fetch(self, name: str, result: ArchiveVerification) -> bytes:
         objects = self._catalog.commit_chain.objects
@@ -174,47 +259,41 @@ class _Verifier:
         result.note(ArchiveFinding(name, message))
         return oldest
 
-    async def _check_commit(self, number: int) -> ArchiveCommit | None:
-        """Check a commit with its chunks. What the operator has removed meanwhile, by an amendment, is no damage."""
-        while True:
-            amended, found, commit = self._catalog.amendments.count, ArchiveVerification(), None
-            if number >= self._catalog.first_commit:
-                with found.noting(name := commit_name(number)):
-                    commit = self._catalog.commit_chain.decode(number, await self._fetch(name, found))
-                    packs: dict[Pack, list[Chunk]] = {}
-                    for chunk in await self._catalog.replace_chunks(commit):
-                        packs.setdefault(chunk.pack, []).append(chunk)
-                    for chunks in packs.values():
-                        await self._check_pack(chunks, commit.names, found)
-            if found.findings and self._has_amendments:
-                with self._result.noting("amendments"):
-                    await self._catalog.refresh_amendments()
-            if not found.findings or self._catalog.amendments.count == amended:
-                break
-        for finding in found.findings:
-            self._result.note(finding)
-        for count in ("chunks", "records", "size", "unlisted"):
-            setattr(self._result, count, getattr(self._result, count) + getattr(found, count))
+    async def _check_commit(self, number: int, found: ArchiveVerification) -> ArchiveCommit | None:
+        """Check a commit with its chunks, unless it has expired."""
+        commit = None
+        if number >= self._catalog.first_commit:
+            with found.noting(name := commit_name(number)):
+                commit = self._catalog.commit_chain.decode(number, await self._fetch(name, found))
+                packs: dict[Pack, list[Chunk]] = {}
+                for chunk in await self._catalog.replace_chunks(commit):
+                    packs.setdefault(chunk.pack, []).append(chunk)
+                for chunks in packs.values():
+                    is_large = chunks[-1].at + chunks[-1].size - chunks[0].at > _LARGE_BYTES
+                    async with self._large_reads if is_large else nullcontext():
+                        await self._check_pack(commit, chunks, found)
         return commit
 
-    async def _check_pack(self, chunks: Sequence[Chunk], names: Mapping[str, str], found: ArchiveVerification) -> None:
+    async def _check_pack(self, commit: ArchiveCommit, chunks: Sequence[Chunk], found: ArchiveVerification) -> None:
         pack, start = chunks[0].pack, min(chunk.at for chunk in chunks)
         size = max(chunk.at + chunk.size for chunk in chunks) - start
         try:
             sealed = memoryview(await self._store.get_range(pack.name, start, size, pack.version))
         except DamagedArchiveError:
             sealed = None  # if it is only too short, some chunks are intact
+        keys: dict[KeyId, bytes] = {}
         async for chunk in iterate_cooperatively(chunks):
             try:
                 if sealed is None:
                     data = await self._repository.read_stored(chunk)
                 else:
-                    key = (await self._repository.keyrings.get([chunk.key]))[chunk.key]
+                    if chunk.key not in keys:
+                        keys |= await self._repository.keyrings.get([chunk.key])
                     part = sealed[chunk.at - start :][: chunk.size]
-                    data = open_chunk(self._repository.identity.archive_id, chunk, key, part)
+                    data = open_chunk(self._repository.identity.archive_id, chunk, keys[chunk.key], part)
                 _check_batches(chunk, data)
             except (DamagedArchiveError, ArchiveKeyError) as error:
-                topic = names.get(chunk.place.topic_id, "")
+                topic = commit.names.get(chunk.place.topic_id, "")
                 found.note(ArchiveFinding(pack.name, str(error), topic, chunk.place, chunk.first, chunk.end))
             else:
                 found.chunks += 1
@@ -230,19 +309,31 @@ class _Verifier:
         self._open_blocks[level].add(part)
         if part.last % FAN_OUT**level:
             return
-        expected, name = self._open_blocks.pop(level), summary_name(level, part.last)
-        if (data := await self._store.get(name)) is not None:
-            try:
-                with parsing(name):
-                    is_right = decode_summary(self._catalog.commit_chain.objects.open(name, data)) == expected
-            except (DamagedArchiveError, ArchiveKeyError):
-                is_right = False
-            if not is_right:
-                message = f"the object {name} differs from the commits that it sums up; delete it, which loses nothing"
-                self._result.note(ArchiveFinding(name, message))
+        expected = self._open_blocks.pop(level)
+        await self._confirm(partial(self._check_summary, summary_name(level, part.last), expected))
         await self._check_summaries(expected, level + 1)
 
-    async def _check_point(self) -> None:
+    async def _check_summary(self, name: str, expected: CommitSummary, found: ArchiveVerification) -> None:
+        if (data := await self._store.get(name)) is None:
+            return
+        with suppress(DamagedArchiveError, ArchiveKeyError), parsing(name):
+            if decode_summary(self._catalog.commit_chain.objects.open(name, data)) == expected:
+                return
+        message = f"the object {name} differs from the commits that it sums up; delete it, which loses nothing"
+        found.note(ArchiveFinding(name, message))
+
+    async def _check_point(self, found: ArchiveVerification) -> None:
+        """Check the point that is the newest by now: that of the start may have expired."""
+        if self._catalog.head is not None:
+            await self._find_head(found)
+        with found.noting("commits"):
+            try:
+                await self._find_missing_offsets(found)
+            except DamagedArchiveError as error:
+                # For a lost commit, the catalog also tells how to give up all later ones. That is no repair.
+                raise (error.__cause__ if isinstance(error.__cause__, DamagedArchiveError) else error) from None
+
+    async def _find_missing_offsets(self, found: ArchiveVerification) -> None:
         if (commit := await self._catalog.find_point()) is None or commit.point is None:
             return
         self._result.point_ms = commit.point.time_ms
@@ -260,7 +351,16 @@ class _Verifier:
                 gaps = [(gap.first, gap.end) for gap in extent.gaps if gap.cause is GapCause.EXPIRED] if extent else []
                 for first, stop in extent.missing(start, end) if extent else [(start, end)]:
                     if count_covered(gaps, first, stop) < stop - first:
-                        self._result.note(replace(finding, topic=topic.name, place=place, first=first, end=stop))
+                        found.note(replace(finding, topic=topic.name, place=place, first=first, end=stop))
+
+
+def _agree(earlier: Amendments, total: Amendments) -> bool:
+    """Whether an amendment's sum fits those before it. It may lack erased and replaced keys that have no effect."""
+
+    def outline(one: Amendments) -> object:
+        return one.timelines, one.expiry.first_commit, one.expiry.kept, [key.erasure for key in one.erased]
+
+    return outline(earlier) == outline(total)
 
 
 def _check_batches(chunk: Chunk, data: memoryview) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import itertools
 from dataclasses import replace
 
 import pytest
@@ -10,7 +12,10 @@ from sluice.archive import chain, summaries, verify
 from sluice.archive.chain import amendment_name, commit_name, summary_name
 from sluice.archive.documents import encode_commit
 from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError
+from sluice.archive.keyrings import Keyrings
 from sluice.archive.repository import ArchiveRepository
+from sluice.archive.root_keys import SecretRootKey, compute_fingerprint
+from sluice.archive.sealing import RESTORE_OBJECT
 from sluice.archive.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
@@ -51,7 +56,7 @@ async def test_an_intact_archive_has_no_findings_and_is_only_read(archive):
     result = await check(archive, lambda state: progress.append((state.commits, state.all_commits)))
     assert (result.findings, result.chunks, result.records) == ([], 36, 36)
     assert result.point_ms == archive.head.point.time_ms
-    assert progress == [(done, 18) for done in (0, 4, 8, 12, 16, 18)]
+    assert progress == [(done, 18) for done in (0, 4, 18)]
     actions = [action for action, _ in archive.bucket.requests]
     assert (actions.count("get_range"), actions.count("create")) == (18, 0)
 
@@ -167,20 +172,88 @@ async def test_records_that_kafka_deleted_just_after_the_newest_point_are_a_gap_
     assert (await check(archive)).findings == []
 
 
-async def test_what_expires_while_it_runs_is_no_damage(archive):
+def interrupt(archive, request, change):
+    """Let something happen before the request with this number. Returns a list that is empty until it has."""
+    happened, count = [], itertools.count()
+
+    async def before(*_):
+        if next(count) == request:
+            archive.bucket.before = None
+            happened.append(await change())
+
+    archive.bucket.before = before
+    return happened
+
+
+async def test_what_expires_or_is_written_again_before_any_of_its_requests_is_no_damage(archive):
     archive.starts = dict.fromkeys(archive.starts, 20)
     await archive.commit(point=True)
-    doomed = [name for number in range(1, 11) for name in (commit_name(number), await find_pack(archive, number))]
+    objects = copy.deepcopy(archive.bucket.objects)
+    doomed = [*map(commit_name, range(1, 11)), summary_name(1, 4), summary_name(1, 8)]
+    doomed += [name for name in objects if name.startswith("packs/")]
+    old_key = (await archive.catalog.read_commit(1)).chunks[0].key
+    await archive.repository.keyrings.replace_index_key(1)
+    await archive.replace_key(old_key)
+    await archive.repository.keyrings.drop([old_key])
+    await archive.commit(point=True)
+    await archive.catalog.summarize()
+    await archive.catalog.amend(ArchiveExpiry(11))
+    later = {name: versions for name, versions in archive.bucket.objects.items() if name not in doomed}
 
-    async def expire(action, _):
+    async def jump():
+        archive.bucket.objects = later
+
+    for request in itertools.count(step=3):
+        archive.bucket.objects = objects
+        happened = interrupt(archive, request, jump)
+        result = await check(archive)
+        assert (result.findings, result.point_ms is None) == ([], False), request
+        if not happened:
+            break
+    assert request > 60
+
+
+async def test_the_remedy_for_a_commit_that_is_lost_at_the_very_end_gives_up_no_other_commit(archive):
+    def lose(state):
+        if state.commits == 18:
+            archive.bucket.lose(commit_name(17))
+
+    (finding,) = (await check(archive, lose)).findings
+    assert finding.message == f"the object {commit_name(17)} is missing; {RESTORE_OBJECT}"
+
+
+async def test_a_root_key_that_is_rotated_while_it_runs_is_an_error_and_no_damage(archive):
+    keys = {"old": (b"\1" * 32).hex().encode(), "new": (b"\2" * 32).hex().encode()}
+    rotated = SecretRootKey(keys, compute_fingerprint(b"\2" * 32))
+
+    async def rotate(action, _):
         if action == "get_range":
             archive.bucket.before = None
-            await archive.catalog.amend(ArchiveExpiry(11))
-            for name in doomed:
-                archive.bucket.lose(name)
+            await Keyrings(archive.store, archive.repository.identity.archive_id, rotated).rewrap()
 
-    archive.bucket.before = expire
-    assert (await check(archive)).findings == []
+    archive.bucket.before = rotate
+    with pytest.raises(ArchiveKeyError, match="needs the root key"):
+        await check(archive)
+
+
+async def test_a_request_that_fails_once_does_not_end_it(archive, monkeypatch):
+    monkeypatch.setattr(verify, "_PAUSES", (0,))
+
+    async def fail(_, name):
+        if name == commit_name(9):
+            archive.bucket.before = None
+            raise BucketUnreachableError("it answers HTTP 503")
+
+    archive.bucket.before = fail
+    result = await check(archive)
+    assert (result.findings, result.chunks, archive.bucket.before) == ([], 36, None)
+
+
+async def test_the_more_partitions_commits_have_the_fewer_are_checked_at_once(archive, monkeypatch):
+    monkeypatch.setattr(verify, "_PARTITIONS_AT_ONCE", 12)
+    progress = []
+    await check(archive, lambda state: progress.append(state.commits))
+    assert progress == [0, 4, 10, 16, 18]
 
 
 async def test_findings_beyond_the_most_are_counted(archive, monkeypatch):
@@ -191,7 +264,8 @@ async def test_findings_beyond_the_most_are_counted(archive, monkeypatch):
     assert (len(result.findings), result.unlisted) == (3, 7)
 
 
-async def test_a_wrong_root_key_or_an_outage_is_an_error_and_no_finding(archive):
+async def test_a_wrong_root_key_or_an_outage_is_an_error_and_no_finding(archive, monkeypatch):
+    monkeypatch.setattr(verify, "_PAUSES", (0, 0))
     with pytest.raises(ArchiveKeyError, match="needs the root key"):
         await verify_archive(await ArchiveRepository.open(archive.store, make_root_key(2), refresh=False))
     with pytest.raises(BucketUnreachableError):

@@ -42,12 +42,6 @@ _LOCK_MS: Final = 7 * DAY_MS
 _RELOCK_MS: Final = 3 * DAY_MS
 
 
-def is_being_verified(archive: Archive, now: datetime) -> bool:
-    """Whether a verification runs that would take a deleted object for damage. One that hangs delays nothing."""
-    run = archive.status.verification
-    return run is not None and run.completion_time is None and now - run.start_time < 6 * _HOUR
-
-
 async def find_held_topics(scan: ArchiveScan) -> dict[str, str]:
     """By id of each archived topic that is held, what holds it."""
     holds = await read_archived_holds(scan.context, scan.cluster, scan.admin)
@@ -117,7 +111,7 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
         archive, now = scan.archive, scan.context.clock()
         known, replaced = self._deletions.get(archive.key), len(scan.repository.catalog.amendments.replaced)
         after = archive.uid, archive.generation, expired_at, replaced
-        if now - expired_at < _HOUR or archive.status.rewriting or is_being_verified(archive, now):
+        if now - expired_at < _HOUR or archive.status.rewriting:
             if known is not None and known.requests is not None:
                 known.after = None
             return known.left if known else ""

@@ -12,7 +12,7 @@ from sluice.api.base import ConditionType
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import BucketRefusedError
-from sluice.engine.archive.expiry import find_held_topics, is_being_verified
+from sluice.engine.archive.expiry import find_held_topics
 from sluice.engine.archive.maintenance import end_maintenance, run_maintenance
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition
@@ -255,7 +255,7 @@ async def _run_job(scan: ArchiveScan, task: str, arguments: Mapping[str, Any]) -
         raise _RewriteFailedError(f"the Job has failed, and Sluice tries again each hour: {state.error}")
     if state.delay is not None:
         raise WaitingError(Reason.WORKERS_NOT_STARTED, state.delay)
-    return None if is_being_verified(scan.archive, scan.context.clock()) else state.result
+    return state.result
 
 
 async def _end_job(scan: ArchiveScan, task: str) -> None:

@@ -34,8 +34,10 @@ async def verify_archive(scan: ArchiveScan) -> None:
             return
         run = VerificationStatus(start_time=now.replace(microsecond=0), request=request)
         await scan.store({"verification": {**run.manifest(), "request": request, "completionTime": None}})
+    # The Job has a copy of the root key, which opens nothing after a rotation. Other arguments replace the Job.
+    arguments = {"start": format_time(run.start_time), "rootKey": archive.spec.encryption.confirmed_copy}
     try:
-        state = await run_maintenance(context, archive, _TASK, {"start": format_time(run.start_time)})
+        state = await run_maintenance(context, archive, _TASK, arguments)
     except WaitingError as error:  # a full quota must not stop the writer's steps
         state = MaintenanceState(delay=error.message)
     if state.result is None and state.error is None:

@@ -73,12 +73,12 @@ class Amendments:
     replaced: tuple[ReplacedKey, ...] = ()
     expiry: ArchiveExpiry = ArchiveExpiry(1)
 
-    def add(self, amendment: Amendment) -> Amendments:
-        """The sum with one more amendment."""
+    def add(self, *amendments: Amendment) -> Amendments:
+        """The sum with more amendments. Each call copies it, so add many at once."""
         return Amendments(
-            self.count + 1,
-            (*self.timelines, amendment) if isinstance(amendment, NewTimeline) else self.timelines,
-            (*self.erased, amendment) if isinstance(amendment, ErasedKey) else self.erased,
-            (*self.replaced, amendment) if isinstance(amendment, ReplacedKey) else self.replaced,
-            amendment if isinstance(amendment, ArchiveExpiry) else self.expiry,
+            self.count + len(amendments),
+            self.timelines + tuple(one for one in amendments if isinstance(one, NewTimeline)),
+            self.erased + tuple(one for one in amendments if isinstance(one, ErasedKey)),
+            self.replaced + tuple(one for one in amendments if isinstance(one, ReplacedKey)),
+            next((one for one in reversed(amendments) if isinstance(one, ArchiveExpiry)), self.expiry),
         )
