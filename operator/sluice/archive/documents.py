@@ -192,10 +192,12 @@ def _encode_point(point: RestorePoint, topics: IndexTable[str]) -> Document:
         "acls": [tuple(acl) for acl in point.acls],
         "others": point.others,
         "other_names": list(point.other_names),
+        "sizes": [(topics[t.topic_id], *t.sizes) for t in point.topics if t.sizes],
     }
 
 
 def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
+    sizes = {row[0]: row[1:] for row in number_rows(point.get("sizes", []))}
     return RestorePoint(
         require_type(int, point["time_ms"]),
         [
@@ -204,9 +206,12 @@ def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
                 require_type(str, name),
                 require_type(int, replicas),
                 {setting: require_type(str, value) for setting, value in config.items()},
-                *number_rows([starts, ends]),
+                starts,
+                ends,
+                sizes.get(t, ()),
             )
-            for t, name, replicas, config, starts, ends in point["topics"]
+            for t, name, replicas, config, *bounds in point["topics"]
+            for starts, ends in [number_rows(bounds)]
         ],
         {group: _decode_offsets(rows, topics) for group, rows in point["groups"].items()},
         [AclBinding(*(require_type(str, part) for part in acl)) for acl in point["acls"]],

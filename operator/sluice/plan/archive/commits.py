@@ -98,7 +98,10 @@ class ArchivePosition(NamedTuple):
 
 @dataclass(frozen=True)
 class TopicAtPoint:
-    """A topic at a restore point: its own settings, and by partition number its first offset and high watermark."""
+    """A topic at a restore point: its own settings, and by partition number its first offset and high watermark.
+
+    ``sizes`` are the partitions' bytes on their leaders' disks. It is empty if Kafka or the writer didn't tell them.
+    """
 
     topic_id: str
     name: str
@@ -106,6 +109,7 @@ class TopicAtPoint:
     config: Mapping[str, str]
     starts: Sequence[int]
     ends: Sequence[int]
+    sizes: Sequence[int] = ()
 
 
 @dataclass(frozen=True)

@@ -18,8 +18,9 @@ from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import RefusedError
 from sluice.plan.archive.commits import RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.following import list_other_topics, select_recorded_acls
-from sluice.plan.kafka_types import SHARE, AclBinding, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
 from sluice.worker.archiver.assignment import OFFSETS_TOPIC, WriterAssignment, WriterTopics
+from sluice.worker.archiver.partition_sizes import read_partition_sizes
 
 _COMPACTION: Final = ("cleanup.policy", "delete.retention.ms")
 _DEFAULT_DELETE_RETENTION_MS: Final = 86_400_000
@@ -108,9 +109,9 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 int(retention or _DEFAULT_DELETE_RETENTION_MS),
             )
         if with_point and survey.problems.keys() <= harmless:
+            sizes = await read_partition_sizes(self, places)
             at_point = [
-                _describe_at_point(survey, topic, {k: v.value for k, v in configs.found[name].items() if v.overridden})
-                for name, topic in sorted(topics.items())
+                _describe_at_point(survey, topic, configs.found[name], sizes) for name, topic in sorted(topics.items())
             ]
             offsets = {
                 group: {PartitionId(topics[p.topic].id, p.partition): at for p, at in committed.items() if p in places}
@@ -192,13 +193,20 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         return reasons
 
 
-def _describe_at_point(survey: WriterSurvey, topic: TopicDescription, config: Mapping[str, str | None]) -> TopicAtPoint:
+def _describe_at_point(
+    survey: WriterSurvey,
+    topic: TopicDescription,
+    config: Mapping[str, ConfigValue],
+    sizes: Mapping[TopicPartition, int],
+) -> TopicAtPoint:
     partitions = [survey.partitions[PartitionId(topic.id, partition.id)] for partition in topic.partitions]
+    places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
     return TopicAtPoint(
         topic.id,
         topic.name,
         min(len(partition.replicas) for partition in topic.partitions),  # a partition that is being moved has more
-        {key: value for key, value in config.items() if value is not None},
+        {key: one.value for key, one in config.items() if one.overridden and one.value is not None},
         [partition.start for partition in partitions],
         [partition.end for partition in partitions],
+        [sizes[place] for place in places] if all(place in sizes for place in places) else (),
     )

@@ -1,0 +1,41 @@
+"""The sizes of partitions on their leaders' disks. A restore point has them, to tell what has to fit."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+
+from kafka.protocol.admin import DescribeLogDirsRequest
+
+from sluice.concurrent_tasks import run_concurrently
+from sluice.kafka.admin.requests import RequestChannel
+from sluice.kafka.errors import KafkaError
+from sluice.plan.kafka_types import PartitionDescription, TopicPartition
+
+log = logging.getLogger(__name__)
+
+
+async def read_partition_sizes(
+    admin: RequestChannel, places: Mapping[TopicPartition, PartitionDescription]
+) -> dict[TopicPartition, int]:
+    """The sizes that the leaders tell. Some services tell none, and a restore point is whole without them."""
+    led: dict[int, dict[str, list[int]]] = {}
+    for place, partition in places.items():
+        if partition.leader is not None:
+            led.setdefault(partition.leader, {}).setdefault(place.topic, []).append(place.partition)
+    sizes: dict[TopicPartition, int] = {}
+
+    async def ask(leader: int) -> None:
+        named = DescribeLogDirsRequest.DescribableLogDirTopic
+        request = DescribeLogDirsRequest(topics=[named(topic=name, partitions=of) for name, of in led[leader].items()])
+        try:
+            response = await admin.read(request, f"disks of broker {leader}", node=leader)
+        except KafkaError as error:
+            log.debug("the restore point lacks sizes of partitions: %s", error.message)
+            return
+        for topic in (topic for folder in response.results for topic in folder.topics):
+            for one in (one for one in topic.partitions if not one.is_future_key):
+                sizes[TopicPartition(topic.name, one.partition_index)] = one.partition_size
+
+    await run_concurrently(*map(ask, led))
+    return sizes
