@@ -2824,6 +2824,18 @@ spec:
                     description: 'Consent to restore an older point than the newest: the time of the newest restore point,
                       as the cluster''s condition names it. It counts for no later point, so a `time` that is left in Git
                       does no harm.'
+                  allowMissing:
+                    items:
+                      maxLength: 200
+                      minLength: 1
+                      pattern: ^(packs/[^/]+/|[^ ]*[^/ ])$
+                      type: string
+                    maxItems: 2000
+                    type: array
+                    description: 'Consent to restore without records that the archive lacks: the entries of `status.restore.missing`.
+                      An entry names the holes of a restore point (`offsets/…`), a damaged object, or the folder of one day''s
+                      packs (`packs/2027-01-31/`). It counts for nothing else, and objects that are sound are always restored,
+                      so it can stay in Git.'
                   parallelism:
                     description: Number of workers. It is frozen with the plan.
                     maximum: 32
@@ -4095,6 +4107,52 @@ spec:
                     type: integer
                     description: Number of records that are restored so far, without those of Sluice's own topics.
                     format: int64
+                  bytes:
+                    type: integer
+                    description: Bytes of record batches that are restored so far, without Sluice's own topics.
+                    format: int64
+                  totalBytes:
+                    type: integer
+                    description: Expected bytes of all topics in the plan, for one replica of each partition.
+                    format: int64
+                  largestTopics:
+                    items:
+                      description: The size of a topic in a restore's plan.
+                      properties:
+                        name:
+                          description: Name of the topic.
+                          type: string
+                        bytes:
+                          description: Expected bytes of the restored topic, for one replica of each partition.
+                          type: integer
+                          format: int64
+                        estimated:
+                          type: boolean
+                          description: True if the size comes from the archive alone, and may be far off. Such a size refuses
+                            no restore.
+                        tiered:
+                          type: boolean
+                          description: True if the topic is restored into tiered storage, so that it doesn't have to fit on
+                            the brokers' disks.
+                      required:
+                      - name
+                      - bytes
+                      type: object
+                    type: array
+                    description: The sizes of the plan's 100 largest topics, the largest first.
+                  bytesPerSecond:
+                    type: integer
+                    description: Bytes restored in a second, over the last minute.
+                    format: int64
+                  secondsLeft:
+                    type: integer
+                    description: Estimated time until all records are restored.
+                    format: int64
+                  missing:
+                    items:
+                      type: string
+                    type: array
+                    description: The holes and damaged objects that the restore waits for, as entries for `spec.restoreFrom.allowMissing`.
                   startTime:
                     type: string
                     description: When Sluice began to create the topics.

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Annotated, Final
 
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, cel, omit_default, rules
 from sluice.api.replay_approval import ReplayApproval
+
+MOST_LISTED_TOPICS: Final = 100
+_ENTRY: Final = r"^(packs/[^/]+/|[^ ]*[^/ ])$"
+"""The only folder that a consent may name is that of one day's packs."""
 
 
 class RestoredArchive(Model):
@@ -34,6 +39,11 @@ class RestoreFrom(Model):
         default=None,
         description="Consent to restore an older point than the newest: the time of the newest restore point, as the cluster's condition names it. It counts for no later point, so a `time` that is left in Git does no harm.",
     )
+    allow_missing: list[Annotated[str, Field(min_length=1, max_length=200, pattern=_ENTRY)]] | None = Field(
+        default=None,
+        max_length=2000,
+        description="Consent to restore without records that the archive lacks: the entries of `status.restore.missing`. An entry names the holes of a restore point (`offsets/…`), a damaged object, or the folder of one day's packs (`packs/2027-01-31/`). It counts for nothing else, and objects that are sound are always restored, so it can stay in Git.",
+    )
     parallelism: int = Field(
         default=1,
         ge=1,
@@ -52,6 +62,21 @@ class RestorePhase(StrEnum):
     COMPLETED = "Completed"
     ABANDONED = "Abandoned"
     REFUSED = "Refused"
+
+
+class RestoredTopicSize(Model):
+    """The size of a topic in a restore's plan."""
+
+    name: str = Field(description="Name of the topic.")
+    bytes: int = Field(description="Expected bytes of the restored topic, for one replica of each partition.")
+    estimated: bool | None = Field(
+        default=None,
+        description="True if the size comes from the archive alone, and may be far off. Such a size refuses no restore.",
+    )
+    tiered: bool | None = Field(
+        default=None,
+        description="True if the topic is restored into tiered storage, so that it doesn't have to fit on the brokers' disks.",
+    )
 
 
 class RestoreStatus(Model):
@@ -75,6 +100,21 @@ class RestoreStatus(Model):
     percent: int | None = Field(default=None, description="Share of the planned offsets that is restored.")
     records: int | None = Field(
         default=None, description="Number of records that are restored so far, without those of Sluice's own topics."
+    )
+    bytes: int | None = Field(
+        default=None, description="Bytes of record batches that are restored so far, without Sluice's own topics."
+    )
+    total_bytes: int | None = Field(
+        default=None, description="Expected bytes of all topics in the plan, for one replica of each partition."
+    )
+    largest_topics: list[RestoredTopicSize] | None = Field(
+        default=None, description=f"The sizes of the plan's {MOST_LISTED_TOPICS} largest topics, the largest first."
+    )
+    bytes_per_second: int | None = Field(default=None, description="Bytes restored in a second, over the last minute.")
+    seconds_left: int | None = Field(default=None, description="Estimated time until all records are restored.")
+    missing: list[str] | None = Field(
+        default=None,
+        description="The holes and damaged objects that the restore waits for, as entries for `spec.restoreFrom.allowMissing`.",
     )
     start_time: str | None = Field(default=None, description="When Sluice began to create the topics.")
     completion_time: str | None = Field(default=None, description="When the restore was completed or abandoned.")

@@ -6,6 +6,7 @@ So it lasts exactly as long as the restored records do, whatever becomes of Kube
 from __future__ import annotations
 
 import hashlib
+import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -21,6 +22,8 @@ from sluice.plan.restore.frozen_plan import RestorePlan
 
 _CONFIG: Final = (("cleanup.policy", "compact"),)
 _PART_BYTES: Final = 400_000
+_ADDED_TO_STATUS: Final = ("bytes", "total_bytes", "largest_topics", "bytes_per_second", "seconds_left", "missing")
+"""Release 0.3.0 refuses a status with other fields than its own, so these are stored beside the status."""
 
 
 class RestoreStage(StrEnum):
@@ -47,6 +50,24 @@ class RestoreRecord:
 _RECORD: Final = TypeAdapter(RestoreRecord)
 
 
+def encode_record(record: RestoreRecord) -> bytes:
+    """A record as JSON."""
+    document = _RECORD.dump_python(record, mode="json")
+    document["added_to_status"] = {name: document["status"].pop(name) for name in _ADDED_TO_STATUS}
+    return json.dumps(document, separators=(",", ":")).encode()
+
+
+def decode_record(data: bytes) -> RestoreRecord:
+    """The reverse of `encode_record`, for records of any release. Raises `ValueError` if it is malformed."""
+    try:
+        document = json.loads(data)
+        added = document.get("added_to_status", {})
+        document["status"] |= {name: added[name] for name in _ADDED_TO_STATUS if name in added}
+    except (AttributeError, KeyError, TypeError) as error:
+        raise ValueError(f"the record of the restore is malformed: {error!r}") from error
+    return _RECORD.validate_python(document)
+
+
 class RestoreRecords:
     """The topic with the record. Only the leading operator writes to it."""
 
@@ -63,12 +84,12 @@ class RestoreRecords:
         values = {key: value or b"" for key, value in await self._topic.read()}
         for stage in reversed(RestoreStage):
             if (parts := values.get(stage.encode())) is not None:
-                return _RECORD.validate_json(b"".join(values.get(key, b"") for key in parts.split()))
+                return decode_record(b"".join(values.get(key, b"") for key in parts.split()))
         return None
 
     async def write(self, record: RestoreRecord) -> None:
         """Write a record in parts, and last the list of their keys, by which it counts."""
-        data = _RECORD.dump_json(record)
+        data = encode_record(record)
         parts = {
             f"{record.stage}/{hashlib.sha256(data).hexdigest()[:16]}/{at}".encode(): data[at : at + _PART_BYTES]
             for at in range(0, len(data), _PART_BYTES)

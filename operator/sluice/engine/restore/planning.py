@@ -11,22 +11,25 @@ from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
-from sluice.archive.errors import DamagedArchiveError
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.copying import require_room
+from sluice.engine.restore.coverage import find_entry_for_holes, read_coverage
+from sluice.engine.restore.disks import check_room
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
-from sluice.engine.restore.targets import find_lifted_settings, require_empty_targets
+from sluice.engine.restore.targets import add_tiered_storage, find_lifted_settings, require_empty_targets
 from sluice.engine.runtime.topic_policies import approvals_for, find_at_most_once_topics
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, decide_approval
-from sluice.plan.archive.commits import ArchiveCommit, GapCause, TopicAtPoint
+from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.archive.following import is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
+from sluice.plan.restore.consent import ask_for_holes
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
 from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
+from sluice.plan.restore.reports import describe_sizes
 from sluice.plan.restore.targets import warn_of_expiry
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms, format_time, to_utc
@@ -43,16 +46,16 @@ def refuse_restore(current: RestorePass, why: str) -> RestoreStatus:
     return RestoreStatus(phase=RestorePhase.REFUSED, kafka_id=current.kafka_id, message=message)
 
 
-async def explain_use(current: RestorePass, *, was_open: bool) -> str | None:
+async def explain_use(current: RestorePass) -> str | None:
     """The sign that Sluice's objects have used this Kafka, so that they must not wait; None if there is none.
 
-    ``was_open``: the cluster has had a status without ``restoreFrom``. Otherwise the status may have been lost.
+    Unless the cluster was open to them, its status may have been lost, and only Sluice's journal tells.
     """
-    topics = await current.admin.describe_topics(None if was_open else JOURNAL)
+    topics = await current.admin.describe_topics(None if current.was_open else JOURNAL)
     written = await current.find_written(topic for name, topic in topics.items() if is_restorable(name))
     if written and (written != {audit.TOPIC} or await _has_audited_others(current)):
         return f"this Kafka is in use, since {name_items('topic', sorted(written), 'have')} had records"
-    users = current.context.index.of_cluster(current.cluster.key, "User") if was_open else ()
+    users = current.context.index.of_cluster(current.cluster.key, "User") if current.was_open else ()
     if any((user.get("status") or {}).get("clusterId") == current.kafka_id for user in users):
         return "this Kafka is in use, since Users have got credentials for it"
     return None
@@ -85,10 +88,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     facts: dict[str, Any] = {"kafka_id": current.kafka_id, "archive_id": archive_id, "newest_commit": newest.commit}
     if (why := frozen_plan.explain_missing_consent(spec, chosen, newest)) is not None:
         return RestoreStatus(phase=RestorePhase.PENDING, message=why, **facts)
-    coverage = {
-        topic.topic_id: await _read_coverage(catalog, topic, newest.commit if topic.name in JOURNAL else chosen.commit)
-        for topic in frozen_plan.choose_topics(chosen.point, newest.point, JOURNAL)
-    }
+    coverage = await read_coverage(catalog, chosen, newest)
     lifetimes = [
         TopicLifetime(t.first_commit, t.last_commit, t.timeline, t.name, t.topic_id) for t in await catalog.topics()
     ]
@@ -102,9 +102,19 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     if repeats := warn_of_restored_groups(find_at_most_once_topics(context, cluster, names) if plan.groups else ()):
         plan = replace(plan, warnings=[*plan.warnings, *repeats])
     require_room(plan)
-    await require_empty_targets(current, plan)
+    existing = await require_empty_targets(current, plan)
     await find_lifted_settings(current)
-    return _approve(current, plan, needed, facts)
+    plan = await add_tiered_storage(current, plan)
+    room = await check_room(current, plan, existing)
+    status = _describe_plan(plan, room.warnings, facts)
+    shown = (cluster.status.restore.missing if cluster.status.restore else None) or ()
+    lacking = ask_for_holes(
+        spec, plan, await find_entry_for_holes(catalog, plan, [*(spec.allow_missing or ()), *shown])
+    )
+    if obstacles := [why for why in (room.refusal, lacking and lacking.message) if why]:
+        message, missing = ". Also, ".join(obstacles), lacking.entries if lacking else None
+        return status.model_copy(update={"message": message, "missing": missing})
+    return _approve(current, plan, needed, status)
 
 
 async def _find_points(
@@ -141,23 +151,6 @@ async def _find_points(
     return NumberedPoint(chosen.number, chosen.point), latest
 
 
-async def _read_coverage(catalog: Catalog, topic: TopicAtPoint, commit: int) -> TopicCoverage:
-    extents, latest = await catalog.extents(topic.topic_id, as_of=commit), await catalog.extents(topic.topic_id)
-    ranges = {
-        n: (start, end) for n, (start, end) in enumerate(zip(topic.starts, topic.ends, strict=True)) if start < end
-    }
-    if short := [n for n, (_, end) in ranges.items() if n not in extents or extents[n].end < end]:
-        raise DamagedArchiveError(
-            f"the archive ends before its restore point in {topic.name}-{short[0]}: verify it, or choose another point"
-        )
-    return TopicCoverage(
-        {n: missing for n, span in ranges.items() if (missing := extents[n].missing(*span))},
-        any(gap.cause is GapCause.COMPACTED for n in ranges for gap in extents[n].gaps),
-        min((extents[n].min_ms for n in ranges if extents[n].min_ms >= 0), default=None),
-        sum(max(0, of.end - (topic.ends[n] if n < len(topic.ends) else 0)) for n, of in latest.items()),
-    )
-
-
 def _warn_of_archive(
     current: RestorePass, archive: Archive, head: ArchiveCommit | None, restored: Mapping[str, TopicCoverage]
 ) -> list[str]:
@@ -187,26 +180,31 @@ def _apply_policies(current: RestorePass, archive: Archive, names: Sequence[str]
     return needed
 
 
-def _approve(
-    current: RestorePass, plan: RestorePlan, needed: int, facts: Mapping[str, Any]
-) -> RestoreRecord | RestoreStatus:
-    context, cluster = current.context, current.cluster
-    status = RestoreStatus(
-        phase=RestorePhase.RUNNING,
-        message=f"restoring {plan.describe()}",
+def _describe_plan(plan: RestorePlan, doubts: Sequence[str], facts: Mapping[str, Any]) -> RestoreStatus:
+    """The status of a plan that can't be approved yet. The ``doubts`` about its room end with the restore."""
+    return RestoreStatus(
+        phase=RestorePhase.PENDING,
         commit=plan.commit,
         point_time=format_ms(plan.point_ms),
-        plan_hash=plan.hash,
         topics=sum(not topic.is_journal for topic in plan.topics),
         groups=len(plan.groups),
-        warnings=list(plan.warnings),
+        warnings=[*plan.warnings, *doubts],
+        **describe_sizes(plan),
         **facts,
     )
+
+
+def _approve(
+    current: RestorePass, plan: RestorePlan, needed: int, planned: RestoreStatus
+) -> RestoreRecord | RestoreStatus:
+    context, cluster = current.context, current.cluster
+    running = {"phase": RestorePhase.RUNNING, "message": f"restoring {plan.describe()}", "plan_hash": plan.hash}
+    status = planned.model_copy(update=running)
     named = f"{cluster.name} -n {cluster.namespace}"
     ruling = decide_approval(named, cluster.annotations, needed, plan.hash, None, RESTORE)
     if ruling.waits is not None:
         configs = {topic.name: topic.config for topic in plan.topics}
-        warnings = [*plan.warnings, *warn_of_expiry(plan.topics, configs, context.archives.read_clock_ms())]
+        warnings = [*status.warnings, *warn_of_expiry(plan.topics, configs, context.archives.read_clock_ms())]
         message = f"the restore of {plan.describe()} waits: {ruling.waits}"
         return status.model_copy(
             update={"phase": RestorePhase.AWAITING_APPROVAL, "message": message, "warnings": warnings}

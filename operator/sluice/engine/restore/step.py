@@ -9,6 +9,7 @@ from typing import Final
 from sluice.api.base import ClusterReference
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
+from sluice.api.restore import RestoreFrom
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerSet
@@ -25,12 +26,26 @@ _BACKOFF_LIMIT: Final = 20
 
 @dataclass(frozen=True)
 class RestorePass:
-    """One reconciliation of a cluster's restore."""
+    """One reconciliation of a cluster's restore.
+
+    Attributes:
+        is_ready: the cluster is ready but for its restore.
+        was_open: it has had a status without ``restoreFrom``, so its other objects may have used this Kafka.
+    """
 
     context: Context
     cluster: Cluster
     admin: KafkaAdmin
     kafka_id: str
+    is_ready: bool = True
+    was_open: bool = False
+
+    @property
+    def restore_from(self) -> RestoreFrom:
+        """The cluster's ``restoreFrom``, for actions that the table of states takes only if it is set."""
+        if (spec := self.cluster.spec.restore_from) is None:
+            raise ValueError(f"{self.cluster.key} has no spec.restoreFrom")
+        return spec
 
     @property
     def run_name(self) -> str:

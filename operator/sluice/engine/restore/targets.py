@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from sluice.api.reasons import Reason
@@ -47,6 +48,18 @@ async def find_lifted_settings(current: RestorePass) -> dict[str, str]:
     return lifted
 
 
+async def add_tiered_storage(current: RestorePass, plan: RestorePlan) -> RestorePlan:
+    """The plan with tiered storage for the topics that had it, or with a warning if this Kafka refuses that."""
+    if not any(topic.had_tiered_storage for topic in plan.topics):
+        return plan
+    replicas = min(3, len((await current.admin.describe_cluster()).active_brokers))
+    trial = NewTopic(_TRIAL_TOPIC, 1, replicas, tuple({**targets.NEEDED, **targets.TIERED}.items()))
+    error = (await current.admin.create_topics([trial], validate_only=True)).get(_TRIAL_TOPIC)
+    if _refuses_setting(error):
+        return replace(plan, warnings=[*plan.warnings, targets.warn_of_tiered_topics(plan.topics, str(error))])
+    return replace(plan, has_tiered_storage=True)
+
+
 def _refuses_setting(error: KafkaError | None) -> bool:
     """Whether Kafka has refused a setting. Any other error is raised."""
     if error is not None and error.code not in SETTING_REFUSED:
@@ -67,11 +80,12 @@ async def create_targets(current: RestorePass, plan: RestorePlan) -> dict[str, s
         raise error
     new, changes = [], {}
     for topic in plan.topics:
+        needed = lifted | targets.TIERED if plan.is_tiered(topic) else lifted
         if (found := existing.get(topic.name)) is not None:
-            changes[topic.name] = targets.list_running_settings(topic, lifted, found.replication_factor)
+            changes[topic.name] = targets.list_running_settings(topic, needed, found.replication_factor)
         else:
             replicas = targets.count_replicas(topic, len(description.active_brokers))
-            settings = targets.list_running_settings(topic, lifted, replicas)
+            settings = targets.list_running_settings(topic, needed, replicas)
             new.append(NewTopic(topic.name, len(topic.ends), replicas, tuple(settings.items())))
     if changes:
         _raise_first(await admin.alter_topic_configs(changes))
@@ -88,7 +102,8 @@ async def apply_final_settings(
 ) -> list[str]:
     """Give topics the settings of the restore point. Returns warnings about what differs, and what expires now."""
     admin, replicas = current.admin, {name: found.replication_factor for name, found in existing.items()}
-    present = await admin.describe_topic_configs({topic.name: [*targets.NEEDED, *targets.HELPFUL] for topic in topics})
+    lifted = [*targets.NEEDED, *targets.HELPFUL, targets.LOCAL_RETENTION]
+    present = await admin.describe_topic_configs({topic.name: lifted for topic in topics})
     refused: set[tuple[str, str]] = set()
 
     def list_changes() -> dict[str, dict[str, str | None]]:

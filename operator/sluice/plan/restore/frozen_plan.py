@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from sluice.api.archive import WRITER_GROUPS
@@ -15,8 +16,10 @@ from sluice.plan.archive.following import is_restorable
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
+from sluice.plan.restore.sizes import ArchivedBytes, expect_sizes
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms, format_time, to_utc
+from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
 from sluice.plan.workers.logins import run_prefix
 
 NOUN: Final = "restore"
@@ -35,6 +38,16 @@ class NumberedPoint(NamedTuple):
     point: RestorePoint
 
 
+class ArchiveHole(NamedTuple):
+    """The offsets ``[first, end)`` that a partition had at a restore point, and that the archive lacks."""
+
+    topic: str
+    topic_id: str
+    partition: int
+    first: int
+    end: int
+
+
 @dataclass(frozen=True)
 class TopicCoverage:
     """The part of a topic's range that the archive has.
@@ -46,6 +59,7 @@ class TopicCoverage:
     may_lack_tombstones: bool = False
     oldest_ms: int | None = None
     later: int = 0
+    archived: Mapping[int, ArchivedBytes] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -53,6 +67,8 @@ class RestoredTopic:
     """A topic to restore: its id in the archive, the settings that it gets in the end, and ranges by partition.
 
     ``later_ids`` are its ids before and after other restores. Records of restores store the field by this name.
+    ``sizes`` are the bytes that its partitions will have, and ``archived_bytes`` those that workers read for it.
+    Plans of release 0.3.0 have neither.
     """
 
     name: str
@@ -64,6 +80,24 @@ class RestoredTopic:
     oldest_ms: int | None = None
     is_journal: bool = False
     later_ids: tuple[str, ...] = ()
+    sizes: Sequence[int] = ()
+    is_size_estimated: bool = False
+    archived_bytes: int = 0
+
+    @property
+    def size(self) -> int:
+        """The bytes of one replica of each partition."""
+        return sum(self.sizes)
+
+    @property
+    def is_compacted(self) -> bool:
+        """Whether workers leave out its superseded records. A hold empties the policy, so a held topic keeps all."""
+        return "compact" in self.config.get(CLEANUP_POLICY, "") and not self.is_journal
+
+    @property
+    def had_tiered_storage(self) -> bool:
+        """Whether it had tiered storage in the lost Kafka."""
+        return self.config.get(REMOTE_STORAGE, "").lower() == "true"
 
     @property
     def former_ids(self) -> tuple[str, ...]:
@@ -80,7 +114,8 @@ class RestoredTopic:
 class RestorePlan:
     """All that a restore does. Sluice's journal and ``acls`` are those of ``newest_commit``, the rest of ``commit``.
 
-    ``groups`` has offsets by group, topic and partition. ``missing`` counts the offsets that the archive lacks.
+    ``groups`` has offsets by group, topic and partition. ``missing`` counts the offsets that the archive lacks,
+    and ``holes`` has them; it is None in plans of release 0.3.0. ``has_tiered_storage`` is about the new Kafka.
     """
 
     archive_id: str
@@ -94,6 +129,17 @@ class RestorePlan:
     acls: Sequence[AclBinding]
     missing: int
     warnings: Sequence[str]
+    holes: Sequence[ArchiveHole] | None = None
+    has_tiered_storage: bool = False
+
+    @cached_property
+    def size(self) -> int:
+        """The bytes of one replica of each partition."""
+        return sum(topic.size for topic in self.topics)
+
+    def is_tiered(self, topic: RestoredTopic) -> bool:
+        """Whether a topic is restored into tiered storage."""
+        return self.has_tiered_storage and topic.had_tiered_storage
 
     @property
     def hash(self) -> str:
@@ -166,23 +212,28 @@ def make_restore_plan(
 ) -> RestorePlan:
     """Plan the restore of the ``chosen`` point. ``coverage`` is by topic id, for the topics of `choose_topics`."""
     latest = {topic.name: topic for topic in newest.point.topics}
+    at_point = choose_topics(chosen.point, newest.point, journal)
     topics = [
-        RestoredTopic(
-            topic.name,
-            topic.topic_id,
-            topic.replicas,
-            _follow_holds(topic.config, latest.get(topic.name, topic).config),
-            topic.starts,
-            topic.ends,
-            coverage[topic.topic_id].oldest_ms,
-            topic.name in journal,
-            other_ids.get(topic.topic_id, ()),
+        _add_sizes(
+            RestoredTopic(
+                topic.name,
+                topic.topic_id,
+                topic.replicas,
+                _follow_holds(topic.config, latest.get(topic.name, topic).config),
+                topic.starts,
+                topic.ends,
+                coverage[topic.topic_id].oldest_ms,
+                topic.name in journal,
+                other_ids.get(topic.topic_id, ()),
+            ),
+            topic,
+            coverage[topic.topic_id].archived,
         )
-        for topic in choose_topics(chosen.point, newest.point, journal)
+        for topic in at_point
     ]
     groups, strays = _choose_groups(chosen.point, topics)
-    gaps = [gap for topic in topics for of in coverage[topic.source_id].missing.values() for gap in of]
-    warnings = _warn_of_coverage(topics, coverage, chosen.point.time_ms)
+    holes = list_holes(at_point, coverage)
+    warnings = _warn_of_coverage(topics, coverage, holes, chosen.point.time_ms)
     if others := chosen.point.others:
         named = chosen.point.other_names
         rest = f" and {others - len(named):,} more" if others > len(named) else ""
@@ -207,14 +258,39 @@ def make_restore_plan(
         topics,
         groups,
         sorted(newest.point.acls),
-        sum(end - first for first, end in gaps),
+        sum(hole.end - hole.first for hole in holes),
         warnings,
+        holes,
     )
     if crowded := sorted(str(at) for at, of in plan.list_group_offsets().items() if len(of) > MOST_BOOKMARKS):
         warnings.append(
             f"groups have more than {MOST_BOOKMARKS} different offsets in {join_some(crowded)}: some resume earlier"
         )
     return plan
+
+
+def list_holes(topics: Iterable[TopicAtPoint], coverage: Mapping[str, TopicCoverage]) -> list[ArchiveHole]:
+    """The holes in those of a point's ``topics`` that have a ``coverage``."""
+    return [
+        ArchiveHole(topic.name, topic.topic_id, number, first, end)
+        for topic in topics
+        if topic.topic_id in coverage
+        for number, missing in sorted(coverage[topic.topic_id].missing.items())
+        for first, end in missing
+    ]
+
+
+def describe_holes(holes: Iterable[ArchiveHole]) -> str:
+    """The first few holes in words."""
+    return join_some([f"{hole.first} to {hole.end - 1} of {hole.topic}-{hole.partition}" for hole in holes])
+
+
+def _add_sizes(topic: RestoredTopic, at_point: TopicAtPoint, archived: Mapping[int, ArchivedBytes]) -> RestoredTopic:
+    sizes, is_estimated = expect_sizes(
+        at_point, archived, is_compacted=topic.is_compacted, was_tiered=topic.had_tiered_storage
+    )
+    archived_bytes = sum(one.size for one in archived.values())
+    return replace(topic, sizes=sizes, is_size_estimated=is_estimated, archived_bytes=archived_bytes)
 
 
 def _follow_holds(config: Mapping[str, str], newest: Mapping[str, str]) -> dict[str, str]:
@@ -242,18 +318,14 @@ def _choose_groups(
 
 
 def _warn_of_coverage(
-    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], point_ms: int
+    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], holes: Sequence[ArchiveHole], point_ms: int
 ) -> list[str]:
     covered = [(topic.name, coverage[topic.source_id]) for topic in topics]
-    gaps = [
-        f"{first} to {end - 1} of {name}-{number}"
-        for name, of in covered
-        for number, missing in sorted(of.missing.items())
-        for first, end in missing
-    ]
     warnings = []
-    if gaps:
-        warnings.append(f"the archive lacks the offsets {join_some(gaps)}: they were never archived, or have expired")
+    if holes:
+        warnings.append(
+            f"the archive lacks the offsets {describe_holes(holes)}: they were never archived, or have expired"
+        )
     if names := [name for name, of in covered if of.may_lack_tombstones]:
         warnings.append(
             f"the archive may have missed tombstones of {name_items('topic', names)}: deleted keys can return"

@@ -10,12 +10,6 @@ from sluice.api.restore import RestorePhase
 ENDED: Final = (RestorePhase.COMPLETED, RestorePhase.ABANDONED, RestorePhase.REFUSED)
 
 
-def has_open_restore(cluster: Cluster) -> bool:
-    """Whether Kafka may have a restore that has begun and not ended. The status may be a step behind."""
-    restore = cluster.status.restore
-    return restore is not None and restore.kafka_id is not None and restore.phase not in ENDED
-
-
 def waits_for_restore(cluster: Cluster) -> bool:
     """Whether nothing but the restore may use the cluster's Kafka.
 

@@ -39,6 +39,12 @@ def count_records(plan: RestorePlan, positions: Positions) -> int:
     return sum(position.counts.records for at, position in positions.items() if at.topic not in journal)
 
 
+def count_bytes(plan: RestorePlan, positions: Positions) -> int:
+    """The bytes of the records that `count_records` counts."""
+    journal = {topic.name for topic in plan.topics if topic.is_journal}
+    return sum(position.counts.bytes for at, position in positions.items() if at.topic not in journal)
+
+
 def choose_next_ranges(plan: RestorePlan, positions: Positions) -> tuple[dict[PartitionId, tuple[int, int]], int]:
     """The ranges that workers read next, and the commit as of which. A journal of a newer commit goes first."""
     topics = {topic.name: topic for topic in plan.topics}

@@ -10,6 +10,7 @@ from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.own_topic_settings import IN_SYNC
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.text import format_count, join_some, name_items
+from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
 
 _LARGEST: Final = str(2**63 - 1)
 BATCH_LIMIT: Final = "max.message.bytes"
@@ -23,6 +24,12 @@ HELPFUL: Final = {
     BATCH_LIMIT: str(64 * 1024 * 1024),
 }
 """Without these, Kafka may refuse records. Each version and each provider accepts only some of them."""
+LOCAL_RETENTION: Final = "local.retention.ms"
+TIERED: Final = {REMOTE_STORAGE: "true", LOCAL_RETENTION: "1000"}
+"""With these, brokers delete segments from their disks once tiered storage has them.
+
+Local retention follows ``retention.ms`` unless it is set, and a restore lifts that limit.
+"""
 _OF_FORMER_BROKERS: Final = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
 
 
@@ -69,10 +76,21 @@ def plan_final_changes(
     """The changes that end a topic's restore. No record may go because Kafka has ``refused`` a setting."""
     final = list_final_settings(topic, replicas)
     lifted = {key: None for key in (*NEEDED, *HELPFUL) if key in present and present[key].overridden}
+    if topic.had_tiered_storage and LOCAL_RETENTION in present and present[LOCAL_RETENTION].overridden:
+        lifted[LOCAL_RETENTION] = None
     staying = {key for key, value in final.items() if (key, value) in refused}
     if CLEANUP_POLICY in staying:
         staying |= _KEEP_ALL.keys()
     return {key: value for key, value in {**lifted, **final}.items() if key not in staying}
+
+
+def warn_of_tiered_topics(topics: Sequence[RestoredTopic], refusal: str) -> str:
+    """The warning for a Kafka that has answered the settings `TIERED` with a ``refusal``."""
+    names = [topic.name for topic in topics if topic.had_tiered_storage]
+    return (
+        f"{name_items('topic', names)} had tiered storage, which this Kafka refuses, so all records are restored to the"
+        f" brokers' disks: {refusal.rstrip('.')}"
+    )
 
 
 def warn_of_settings(

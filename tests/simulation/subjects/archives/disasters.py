@@ -84,6 +84,20 @@ class Disasters(Subject):
         self._is_unapproved &= (name, user) != (CLUSTER.name, "bob")
         self.simulation.command("restore", "approve", name, "-n", CLUSTER.namespace, user=user)
 
+    def _read_restore(self, key):
+        return self.simulation.get_status(key).get("restore") or {}
+
+    def _list_without_consent(self):
+        return [key.name for key in self.restoring if self._read_restore(key).get("missing")]
+
+    @action(8, always=True, name=_list_without_consent)
+    def consent(self, name):
+        """The user accepts what the status names as missing."""
+        key = CLUSTER._replace(name=name)
+        given = self.simulation.manifests[key]["spec"]["restoreFrom"].get("allowMissing", [])
+        entries = sorted({*given, *self._read_restore(key)["missing"]})
+        self.simulation.edit(key, {"restoreFrom": {"allowMissing": entries}})
+
     def allow_restore(self):
         """A story approves the cluster's restore in a way of its own."""
         self._is_unapproved = False
@@ -171,6 +185,8 @@ class Disasters(Subject):
     def _mend_restores(self):
         """Approve, and replace workers that met a spoiled pack, as the messages say."""
         simulation = self.simulation
+        for name in self._list_without_consent():
+            self.consent(name=name, then=60)
         for name in self._list_unapproved():
             self.approve(name=name, user="bob", then=60)
         for key in list(self.restoring) if simulation.storage.was_damaged else ():

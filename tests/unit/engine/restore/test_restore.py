@@ -13,7 +13,6 @@ from sluice.cli.replay.audit_and_report import entry_of
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.approval import APPROVED_BY, REQUESTED_BY
-from sluice.plan.archive.amendments import ArchiveExpiry
 from tests.simulation.bucket import make_root_key
 from tests.simulation.kafka import NewRecord
 from tests.unit.engine.archive.archives import end_pod
@@ -339,21 +338,6 @@ async def test_an_older_point_needs_a_consent_that_names_the_newest(world):
     assert f"from {older} on, replay them" in list_warnings(world)
     assert f"source.archive.topicId: {former} for orders" in list_warnings(world)
     assert "topic later from after the point" in list_warnings(world)
-
-
-@story
-async def test_offsets_that_have_expired_in_the_archive_are_told(world):
-    await archive_kafka(world)
-    catalog = (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog
-    first = catalog.head.number + 1
-    world.kafka.produce("orders", 1, b"c 2")
-    await archive_kafka(world)
-    await catalog.refresh()
-    await catalog.amend(ArchiveExpiry(first))
-    await lose_everything(world)
-    assert (await advance(world))["phase"] == "Completed"
-    assert "the archive lacks the offsets 5 to 16 of orders-0, 0 to 1 of orders-1" in list_warnings(world)
-    assert read_unconsumed(world.kafka, "mail") == {("orders", 0): [], ("orders", 1): [b"c 2"]}
 
 
 @story

@@ -1,0 +1,200 @@
+"""The steps of a restore in Kafka, one for each action of the table in `sluice.plan.restore.states`.
+
+Kafka has the record of the restore, and the status only shows it. The operator may die after any write.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import partial
+from typing import Final
+
+from sluice.api.objects import Key
+from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.engine.restore.copying import RestoreWorkers
+from sluice.engine.restore.disks import check_room_left
+from sluice.engine.restore.finishing import (
+    audit_restore_end,
+    audit_restore_start,
+    finish_restore,
+    require_no_other_writer,
+)
+from sluice.engine.restore.planning import explain_use, plan_restore, refuse_restore
+from sluice.engine.restore.step import RestorePass, block_restore
+from sluice.engine.restore.targets import create_targets
+from sluice.engine.runtime.broken_glass import report_broken_glass
+from sluice.engine.runtime.finalizers import require_unchanged
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.workers.jobs import delete_worker_job, find_worker_job
+from sluice.journal.positions import read_positions
+from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
+from sluice.plan.restore import consent, reports
+from sluice.plan.restore.progress import Positions
+from sluice.plan.restore.reports import RestoreReport, RestoreSample
+from sluice.plan.restore.states import (
+    RestoreAction,
+    RestoreState,
+    find_restore_wish,
+    find_state_of_copy,
+    find_state_without_record,
+    next_restore_action,
+)
+from sluice.plan.text import join_some
+
+_STATES: Final = {
+    RestoreStage.FROZEN: RestoreState.FROZEN,
+    RestoreStage.COPYING: RestoreState.STARTED,
+    RestoreStage.ENDED: RestoreState.FINISHED,
+}
+
+
+@dataclass
+class _KnownRestore:
+    """A restore that has begun, as the operator remembers it. ``positions`` are those of the last look."""
+
+    record: RestoreRecord
+    positions: Positions = field(default_factory=dict)
+    samples: Sequence[RestoreSample] = ()
+    had_room_at: datetime | None = None
+
+
+_Step = Callable[[RestorePass], Awaitable[RestoreState | RestoreReport]]
+
+
+class RestoreActions:
+    """A step returns the restore's next state, or the report with which this reconciliation ends."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._workers = RestoreWorkers(context)
+        self._known: dict[Key, _KnownRestore] = {}
+        self._steps: Mapping[RestoreAction, _Step] = {
+            RestoreAction.READ_RECORD: self._read_record,
+            RestoreAction.RESERVE: self._reserve,
+            RestoreAction.WITHDRAW: self._withdraw,
+            RestoreAction.PLAN: self._plan,
+            RestoreAction.BEGIN: self._begin,
+            RestoreAction.READ_POSITIONS: self._read_positions,
+            RestoreAction.COPY: self._copy,
+            RestoreAction.COMPLETE: partial(self._end, is_abandoned=False),
+            RestoreAction.ABANDON: partial(self._end, is_abandoned=True),
+            RestoreAction.SHOW_LOST: self._show_lost,
+            RestoreAction.SHOW_RESULT: self._show_result,
+        }
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered of a cluster's restore."""
+        self._known.pop(key, None)
+        self._workers.forget(key)
+
+    def forget_record(self, key: Key) -> RestoreRecord | None:
+        """Have the record read again, as after any error. Returns it, if the restore has begun."""
+        known = self._known.pop(key, None)
+        return known.record if known else None
+
+    async def advance(self, current: RestorePass, state: RestoreState) -> RestoreReport:
+        """Take all steps that are possible now, from the ``state`` that the status has."""
+        wish = find_restore_wish(current.cluster.spec)
+        while isinstance(result := await self._steps[next_restore_action(state, wish)](current), RestoreState):
+            state = result
+        return result
+
+    async def _read_record(self, current: RestorePass) -> RestoreState:
+        known = self._known.get(current.cluster.key)
+        if known is not None and known.record.plan.kafka_id == current.kafka_id:
+            return _STATES[known.record.stage]
+        self._known.pop(current.cluster.key, None)
+        if (record := await RestoreRecords(current.admin, self._context.fence).read()) is None:
+            return find_state_without_record(current.cluster.status.restore)
+        self._known[current.cluster.key] = _KnownRestore(record)
+        return _STATES[record.stage]
+
+    async def _write_record(self, current: RestorePass, record: RestoreRecord) -> RestoreState:
+        await RestoreRecords(current.admin, self._context.fence).write(record)
+        self._known[current.cluster.key] = _KnownRestore(record)
+        return _STATES[record.stage]
+
+    async def _reserve(self, current: RestorePass) -> RestoreReport:
+        if (why := await explain_use(current)) is not None:
+            return RestoreReport(refuse_restore(current, why))
+        # From now on other objects wait, so what is written isn't theirs.
+        message = "Sluice plans the restore"
+        return RestoreReport(RestoreStatus(phase=RestorePhase.PENDING, kafka_id=current.kafka_id, message=message))
+
+    async def _withdraw(self, _: RestorePass) -> RestoreReport:
+        return RestoreReport(None)
+
+    async def _plan(self, current: RestorePass) -> RestoreState | RestoreReport:
+        if not current.is_ready:
+            return RestoreReport(current.cluster.status.restore)
+        planned = await plan_restore(current, current.restore_from)
+        if isinstance(planned, RestoreStatus):
+            return RestoreReport(planned, is_blocked=planned.phase is RestorePhase.PENDING)
+        await require_unchanged(self._context, current.cluster)
+        report_broken_glass(self._context, current.cluster, planned.status.approval)
+        return await self._write_record(current, planned)
+
+    async def _begin(self, current: RestorePass) -> RestoreState:
+        record = self._known[current.cluster.key].record
+        topic_ids = await create_targets(current, record.plan)
+        await audit_restore_start(current, record)
+        await self._workers.commit_starts(current, record.plan)
+        return await self._write_record(current, replace(record, stage=RestoreStage.COPYING, topic_ids=topic_ids))
+
+    async def _read_positions(self, current: RestorePass) -> RestoreState:
+        known = self._known[current.cluster.key]
+        known.positions = await read_positions(current.admin, current.run_name)
+        if find_state_of_copy(known.record.plan, known.positions) is RestoreState.LOST:
+            # The coordinator may still be loading.
+            known.positions = await read_positions(current.admin, current.run_name, require_stable=True)
+        return find_state_of_copy(known.record.plan, known.positions)
+
+    async def _copy(self, current: RestorePass) -> RestoreReport:
+        known, spec, now = self._known[current.cluster.key], current.restore_from, self._context.clock()
+        record, positions, plan = known.record, known.positions, known.record.plan
+        known.samples = reports.add_sample(known.samples, plan, positions, now)
+        known.had_room_at = known.had_room_at or now
+        if (wait := await check_room_left(current, plan, now - known.had_room_at)) is not None:
+            objects = current.describe_workers(plan).objects
+            if await find_worker_job(self._context.kube, objects) is not None:
+                await delete_worker_job(self._context.kube, objects)
+            status = reports.report_progress(record.status, plan, positions, known.samples, wait.message)
+            return RestoreReport(status, wait.is_blocked)
+        known.had_room_at = now
+        delay = await self._workers.keep_running(current, record, spec.archive.name, positions)
+        return RestoreReport(reports.report_progress(record.status, plan, positions, known.samples, delay))
+
+    async def _end(self, current: RestorePass, *, is_abandoned: bool) -> RestoreState | RestoreReport:
+        record = self._known[current.cluster.key].record
+        await require_unchanged(self._context, current.cluster)
+        await self._workers.stop(current, record.plan)
+        positions = await read_positions(current.admin, current.run_name, require_stable=True)
+        found = await current.admin.describe_topics([topic.name for topic in record.plan.topics])
+        existing = {name: topic for name, topic in found.items() if record.topic_ids.get(name, topic.id) == topic.id}
+        if not is_abandoned:
+            if gone := sorted(record.topic_ids.keys() - existing.keys()):
+                raise block_restore(f"somebody deleted {join_some(gone)} during the restore")
+            await require_no_other_writer(current, existing, positions)
+            if (lacking := consent.ask_for_further_holes(current.restore_from, record.plan, positions)) is not None:
+                status = reports.report_progress(record.status, record.plan, positions, (), lacking.message)
+                return RestoreReport(status.model_copy(update={"missing": lacking.entries}), is_blocked=True)
+        warnings = await finish_restore(current, record, existing, positions)
+        now = self._context.clock()
+        result = reports.report_result(record.status, record.plan, positions, warnings, now, is_abandoned=is_abandoned)
+        await audit_restore_end(current, record, result)
+        return await self._write_record(current, replace(record, stage=RestoreStage.ENDED, status=result))
+
+    async def _show_lost(self, current: RestorePass) -> RestoreReport:
+        known = self._known[current.cluster.key]
+        lost = sorted(map(str, known.record.plan.ranges.keys() - known.positions.keys()))
+        raise block_restore(
+            f"the workers' positions in {join_some(lost)} are gone: somebody deleted the topic or group"
+            f" {current.run_name}, or they expired. Going on could restore records twice"
+        )
+
+    async def _show_result(self, current: RestorePass) -> RestoreReport:
+        result = self._known[current.cluster.key].record.status
+        self.forget(current.cluster.key)
+        return RestoreReport(result.model_copy(update={"kafka_id": current.kafka_id}))

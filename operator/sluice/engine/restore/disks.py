@@ -1,0 +1,35 @@
+"""Asks the brokers for the room on their disks, before a restore begins and while its workers write."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import timedelta
+
+from sluice.engine.restore.step import RestorePass
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.kafka_types import LogDir, TopicDescription
+from sluice.plan.restore.frozen_plan import RestorePlan
+from sluice.plan.restore.room import RoomVerdict, RoomWait, find_room_wait, judge_room
+from sluice.plan.restore.targets import count_replicas
+
+
+async def check_room(current: RestorePass, plan: RestorePlan, existing: Mapping[str, TopicDescription]) -> RoomVerdict:
+    """Whether a plan fits. Its topics that are ``existing`` keep their replicas."""
+    brokers = [broker.id for broker in (await current.admin.describe_cluster()).active_brokers]
+    replicas = {topic.name: count_replicas(topic, len(brokers)) for topic in plan.topics}
+    replicas |= {name: topic.replication_factor for name, topic in existing.items()}
+    external = current.cluster.spec.external is not None
+    return judge_room(plan, replicas, brokers, await _read_disks(current), external=external)
+
+
+async def check_room_left(current: RestorePass, plan: RestorePlan, waited: timedelta) -> RoomWait | None:
+    """The reason to stop the workers, which have ``waited`` so long already; None while all disks have room."""
+    external = current.cluster.spec.external is not None
+    return find_room_wait(plan, await _read_disks(current), waited, external=external)
+
+
+async def _read_disks(current: RestorePass) -> list[LogDir]:
+    try:
+        return await current.admin.describe_volumes()
+    except KafkaRefusedError:  # many services hide their disks, and the plan warns of that
+        return []

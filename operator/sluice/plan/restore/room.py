@@ -1,0 +1,127 @@
+"""Whether a restore fits on the brokers' disks: before it begins, and while its workers write.
+
+A plan is refused only by sizes that are known, and only if no placement of its replicas could fit. Kafka places
+replicas by their number, and some sizes are estimates, so workers also stop before a disk is full.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from datetime import timedelta
+from typing import Final, NamedTuple
+
+from sluice.plan.kafka_types import LogDir
+from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
+from sluice.plan.text import format_bytes, join_some, name_items
+
+_RESERVE_PERCENT: Final = 5
+_LARGEST_RESERVE: Final = 10 * 2**30
+"""Room for what workers write between two looks at the disks, and until they have stopped."""
+_TIERING_PATIENCE: Final = timedelta(minutes=30)
+"""Brokers look for segments to delete every five minutes, unless ``log.retention.check.interval.ms`` is set."""
+
+
+class RoomVerdict(NamedTuple):
+    """The reason that a plan can't fit, with the remedy, or else the doubts about it."""
+
+    refusal: str | None = None
+    warnings: Sequence[str] = ()
+
+
+class RoomWait(NamedTuple):
+    """The reason that workers must not write now. ``is_blocked``: that lasts until somebody acts."""
+
+    message: str
+    is_blocked: bool
+
+
+def judge_room(
+    plan: RestorePlan, replicas: Mapping[str, int], brokers: Collection[int], disks: Sequence[LogDir], *, external: bool
+) -> RoomVerdict:
+    """Compare the sizes of a plan's topics, which get these ``replicas``, with the ``disks`` of the ``brokers``."""
+    local = [topic for topic in plan.topics if topic.size and not plan.is_tiered(topic)]
+    if not local:
+        return RoomVerdict()
+    rooms: Counter[int] = Counter()
+    for disk in disks:
+        if disk.free_bytes is not None:
+            rooms[disk.broker] += max(0, disk.free_bytes - _find_reserve(plan, disk))
+    need = _count_bytes(local, replicas)
+    if silent := sorted(set(brokers) - rooms.keys()):
+        unknown = (
+            f"Kafka doesn't tell the free disk space of {_name_brokers(silent)}. Check"
+            f" that the brokers have room for about {format_bytes(need)}, which includes all replicas"
+        )
+        return RoomVerdict(warnings=[unknown])
+    known = [topic for topic in local if not topic.is_size_estimated]
+    if (why := _explain_shortage(known, replicas, list(rooms.values()))) is not None:
+        tiered = [topic.name for topic in known if topic.had_tiered_storage]
+        other = f" Or enable tiered storage, which {name_items('topic', tiered)} had." if tiered else ""
+        return RoomVerdict(
+            f"the restore doesn't fit: {why}. {_advise(external=external)}, or add brokers.{other} The restore begins"
+            " by itself when there is room"
+        )
+    pauses = "Workers stop before a disk is full, and go on when it has room"
+    if (why := _explain_shortage(local, replicas, list(rooms.values()))) is not None:
+        estimated = name_items("topic", [topic.name for topic in local if topic.is_size_estimated])
+        doubt = f"the restore may not fit: {why}. But the size of {estimated} is an estimate, and may be far too high"
+        return RoomVerdict(warnings=[f"{doubt}. {pauses}"])
+    if small := sorted(broker for broker, room in rooms.items() if room * len(rooms) < need):
+        share = f"Kafka gives each broker about {format_bytes(need // len(rooms))} of it"
+        lacking = _name_brokers(small, "have")
+        return RoomVerdict(warnings=[f"the restore may not fit: {share}, and {lacking} less room. {pauses}"])
+    return RoomVerdict()
+
+
+def find_room_wait(plan: RestorePlan, disks: Sequence[LogDir], waited: timedelta, *, external: bool) -> RoomWait | None:
+    """The reason to stop the workers, which have ``waited`` so long already; None while all disks have room."""
+    full = sorted({d.broker for d in disks if d.free_bytes is not None and d.free_bytes < _find_reserve(plan, d)})
+    if not full:
+        return None
+    stopped = f"the workers are stopped, since {_name_brokers(full, 'have')} too little disk space"
+    remedy = f"{_advise(external=external)}: the restore then goes on by itself"
+    if not any(map(plan.is_tiered, plan.topics)):
+        return RoomWait(f"{stopped}. {remedy}", True)
+    if waited < _TIERING_PATIENCE:
+        return RoomWait(f"{stopped}. They go on when Kafka has moved segments to tiered storage", False)
+    return RoomWait(f"{stopped}, and tiered storage makes no room. Check the brokers' logs for uploads. {remedy}", True)
+
+
+def _find_reserve(plan: RestorePlan, disk: LogDir) -> int:
+    """The bytes that stay free on a disk. A small restore needs few, and one that was planned without sizes none."""
+    return min((disk.volume_bytes or 0) * _RESERVE_PERCENT // 100, _LARGEST_RESERVE, plan.size)
+
+
+def _count_bytes(topics: Sequence[RestoredTopic], replicas: Mapping[str, int]) -> int:
+    return sum(topic.size * replicas[topic.name] for topic in topics)
+
+
+def _explain_shortage(topics: Sequence[RestoredTopic], replicas: Mapping[str, int], rooms: list[int]) -> str | None:
+    """The reason that no placement of these topics' replicas fits into the brokers' ``rooms``, or None."""
+    need, one_copy = _count_bytes(topics, replicas), sum(topic.size for topic in topics)
+    usable = sum(min(room, one_copy) for room in rooms)  # a broker has at most one replica of each partition
+    largest = sorted(topics, key=lambda topic: (-topic.size, topic.name))
+    if need > usable:
+        sizes = join_some([f"{topic.name} has {format_bytes(topic.size)}" for topic in largest], 3)
+        return (
+            f"with all replicas it needs {format_bytes(need)}, and the brokers' disks have room for"
+            f" {format_bytes(usable)} of that ({sizes})"
+        )
+    rooms.sort(reverse=True)
+    for topic in largest:
+        size, room = max(topic.sizes), rooms[min(replicas[topic.name], len(rooms)) - 1]
+        if size > room:
+            return (
+                f"each replica of {topic.name}-{topic.sizes.index(size)} needs {format_bytes(size)}, and one of them"
+                f" would be on a disk with room for {format_bytes(room)}"
+            )
+    return None
+
+
+def _name_brokers(ids: Sequence[int], verb: str = "") -> str:
+    return name_items("broker", [str(one) for one in ids], verb)
+
+
+def _advise(*, external: bool) -> str:
+    return "Give the brokers larger disks" if external else "Raise storage.size of the brokers' pools"

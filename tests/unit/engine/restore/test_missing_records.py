@@ -1,0 +1,174 @@
+"""A restore lacks records only with a consent that names them, and then restores all the rest."""
+
+import json
+
+from sluice.api.restore import RestoreStatus
+from sluice.archive.repository import ArchiveRepository
+from sluice.journal import restore_record
+from sluice.journal.restore_record import RestoreRecords
+from sluice.plan.archive.amendments import ArchiveExpiry
+from tests.simulation.bucket import make_root_key
+from tests.unit.engine.restore.restores import (
+    advance,
+    archive_kafka,
+    lose_everything,
+    read_records,
+    read_unconsumed,
+    restart_operator,
+    story,
+)
+from tests.unit.engine.world import ADDRESS, CLUSTER
+
+BLOCKED = ("True", "RestoreBlocked")
+
+
+async def archive_more(world, *values):
+    """Archive new records of ``orders-1``, and return the number of the first commit that may have them."""
+    catalog = (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog
+    world.kafka.produce("orders", 1, *values)
+    await archive_kafka(world)
+    return catalog.head.number + 1
+
+
+async def expire(world, first_commit):
+    await (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog.amend(
+        ArchiveExpiry(first_commit)
+    )
+    await restart_operator(world)
+
+
+def allow(world, *entries):
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"allowMissing": list(entries)}}})
+
+
+def list_values(world):
+    return [[value for _, value, *_ in records] for records in read_records(world.kafka)]
+
+
+async def go_on_in(world, live, story_of_live_kafka):
+    """Let the archived Kafka go on, as in another Kubernetes."""
+    new, world.kafka = world.kafka, live
+    world.network.add(ADDRESS, live)
+    result = await story_of_live_kafka()
+    world.kafka = new
+    world.network.add(ADDRESS, new)
+    await restart_operator(world)
+    return result
+
+
+@story
+async def test_holes_need_a_consent_that_names_them_before_anything_is_written(world):
+    await archive_kafka(world)
+    await expire(world, await archive_more(world, b"c 2"))
+    await lose_everything(world)
+    restore = await advance(world, 3)
+    (entry,) = restore["missing"]
+    assert "lacks 14 offsets that Kafka had at the restore point: 5 to 16 of orders-0, 0 to 1 of" in restore["message"]
+    assert f'add "{entry}" to spec.restoreFrom.allowMissing' in restore["message"]
+    allow(world, f"{entry[:-4]}0000", "offsets/999/00", "packs/2027-01-01/")
+    assert (await advance(world, 2))["missing"] == [entry]
+    assert (world.condition(CLUSTER, "Stalled"), world.topic_names) == (BLOCKED, set())
+    allow(world, entry)
+    restore = await advance(world)
+    assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 2"], []])
+    assert "with 1 record, but without 14 offsets that the archive lacks" in restore["message"]
+    assert "the archive lacks the offsets 5 to 16 of orders-0, 0 to 1 of orders-1" in restore["warnings"][0]
+    assert read_unconsumed(world.kafka, "mail") == {("orders", 0): [], ("orders", 1): [b"c 2"]}
+
+
+@story
+async def test_offsets_that_kafka_had_deleted_at_the_point_are_no_hole(world):
+    await archive_kafka(world)
+    world.kafka.delete_records("orders", 0, 17)
+    world.kafka.produce("orders", 1, b"never archived")
+    world.kafka.delete_records("orders", 1, 3)
+    await expire(world, await archive_more(world, b"c 3"))
+    await lose_everything(world)
+    assert ((await advance(world))["warnings"], list_values(world)) == ([], [[], [b"c 3"], []])
+
+
+@story
+async def test_the_consent_stays_while_the_newest_point_moves_and_its_holes_shrink(world):
+    await archive_kafka(world)
+    await expire(world, await archive_more(world, b"c 2"))
+    live = await lose_everything(world)
+    before = await advance(world, 2)
+    live.delete_records("orders", 0, 9)
+    live.delete_records("orders", 1, 2)
+    await go_on_in(world, live, lambda: archive_more(world, b"c 3"))
+    after = await advance(world, 1)
+    assert (after["missing"], after["commit"] > before["commit"]) == (before["missing"], True)
+    await go_on_in(world, live, lambda: archive_more(world, b"c 4"))
+    allow(world, *before["missing"])
+    assert ((await advance(world))["phase"], list_values(world)[1]) == ("Completed", [b"c 2", b"c 3", b"c 4"])
+
+
+@story
+async def test_a_consent_counts_for_no_larger_hole(world):
+    await archive_kafka(world)
+    first, second = await archive_more(world, b"c 2"), await archive_more(world, b"c 3")
+    await expire(world, first)
+    await lose_everything(world)
+    given = (await advance(world, 2))["missing"]
+    await expire(world, second)
+    allow(world, *given)
+    restore = await advance(world, 2)
+    assert (restore["phase"], restore["missing"] != given, world.topic_names) == ("Pending", True, set())
+
+
+async def lose_records_during_the_restore(world):
+    await archive_kafka(world)
+    first = await archive_more(world, b"c 2")
+    await lose_everything(world)
+    assert (await advance(world, 2, workers=False))["phase"] == "Running"
+    await expire(world, first)
+
+
+@story
+async def test_records_that_expire_during_the_restore_need_a_consent_before_its_end(world):
+    await lose_records_during_the_restore(world)
+    await advance(world, 1, workers=False)
+    restore = await advance(world, 4)
+    assert (restore["phase"], world.condition(CLUSTER, "Stalled")) == ("Running", BLOCKED)
+    assert "14 offsets of orders-0, orders-1 expired in the archive during the restore" in restore["message"]
+    allow(world, *restore["missing"])
+    restore = await advance(world)
+    assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 2"], []])
+    assert "but without 14 offsets" in restore["message"]
+
+
+async def store_as_release_0_3(world):
+    """Write the record again, without the fields that later releases have added."""
+    records = RestoreRecords(await world.admin(), lambda: None)
+    document = json.loads(restore_record.encode_record(await records.read()))
+    del document["added_to_status"], document["plan"]["holes"], document["plan"]["has_tiered_storage"]
+    for topic in document["plan"]["topics"]:
+        del topic["sizes"], topic["is_size_estimated"], topic["archived_bytes"]
+    await records.write(restore_record.decode_record(json.dumps(document).encode()))
+    await restart_operator(world)
+
+
+@story
+async def test_a_restore_that_release_0_3_began_goes_on_as_it_was_accepted(world):
+    await lose_records_during_the_restore(world)
+    await store_as_release_0_3(world)
+    for broker in world.kafka.brokers.values():
+        broker.other_bytes = broker.disk_bytes
+    await advance(world, 1, workers=False)
+    restore = await advance(world)
+    assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 2"], []])
+    assert restore["warnings"] == ["14 offsets expired in the archive during the restore"]
+
+
+@story
+async def test_the_status_in_the_record_has_only_the_fields_that_release_0_3_accepts(world):
+    await archive_kafka(world)
+    await lose_everything(world)
+    restore = await advance(world)
+    record = await RestoreRecords(await world.admin(), lambda: None).read()
+    assert record.status == RestoreStatus.model_validate(restore)
+    released = (
+        "phase message kafka_id archive_id commit newest_commit point_time plan_hash approval topics groups percent"
+        " records start_time completion_time warnings"
+    )
+    assert list(json.loads(restore_record.encode_record(record))["status"]) == released.split()
