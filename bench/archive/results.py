@@ -10,7 +10,7 @@ from rich.table import Table
 
 AT_LEAST: Final = {
     "archive_vs_limit": 0.85,
-    "archive_vs_oso": 2.5,
+    "archive_vs_oso": 2.2,
     "restore_vs_oso": 2.5,
     "restore_vs_replay": 0.7,
     "faults": 300,

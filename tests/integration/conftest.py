@@ -20,7 +20,7 @@ from tests.integration.support.world import World, open_world
 from tests.support.costs import pytest_runtest_makereport as pytest_runtest_makereport
 from tests.support.costs import pytest_terminal_summary as pytest_terminal_summary
 from tests.support.kafka import KafkaCluster, start_cluster
-from tests.support.object_store import AzuriteServer, S3Server, start_azurite, start_s3
+from tests.support.object_store import AzuriteServer, S3Access, S3Server, start_azurite, start_minio, start_s3
 from tests.support.shared_brokers import PAUSABLE, list_awake_brokers, shared
 from tests.support.vault import VaultServer, start_vault
 
@@ -125,6 +125,13 @@ def guarded(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[S3Server]:
     """SeaweedFS. Each test creates its own buckets; one that kills or pauses the server brings it back."""
     with start_s3(tmp_path_factory.mktemp("s3")) as server:
+        yield server
+
+
+@pytest.fixture(scope="session")
+def minio(tmp_path_factory: pytest.TempPathFactory) -> Iterator[S3Access]:
+    """MinIO. Each test creates its own buckets."""
+    with start_minio(tmp_path_factory.mktemp("minio")) as server:
         yield server
 
 

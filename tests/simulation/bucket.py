@@ -1,4 +1,4 @@
-"""A bucket and a key manager in memory. tests/integration/archive holds them to SeaweedFS, Azurite and Vault.
+"""A bucket and a key manager in memory. tests/integration/archive holds them to SeaweedFS, MinIO, Azurite and Vault.
 
 ``bucket = MemoryBucket(); store = bucket.open(); reader = bucket.open_signed_reader(); root = make_root_key()``
 """
@@ -6,8 +6,9 @@
 from __future__ import annotations
 
 import asyncio
+import builtins
 import itertools
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
 from sluice.archive.errors import (
@@ -63,6 +64,7 @@ class MemoryBucket:
     full: bool = False
     ignores_conditions: bool = False
     ignores_locks: bool = False
+    refuses_signed_urls: bool = False
     lost_answers: int = 0
     page_size: int = 1000
     before: Hook | None = None
@@ -213,6 +215,18 @@ class MemoryStore:
         if self.bucket.objects.pop(name, None) and self.bucket.after_write:
             self.bucket.after_write("delete", name)
 
+    async def delete_all(self, names: Collection[str]) -> dict[str, int]:
+        locked = {}
+        for name in names:
+            try:
+                await self.delete(name)
+            except ObjectLockedError as error:
+                locked[name] = error.until_ms
+        return locked
+
+    def open_signed_reader(self) -> MemorySignedReader:
+        return self.bucket.open_signed_reader()
+
     async def sign(self, name: str, version: str | None, seconds: int) -> str:
         return f"{self.url}/{name}?{self._choose_version(name, version) or ''}&{self.bucket.clock() + seconds * 1000}"
 
@@ -227,6 +241,17 @@ class MemoryStore:
                 raise DamagedArchiveError(f"{name} is missing or too short. Put it back from a copy of the bucket")
             oldest.locked_until = max(oldest.locked_until or 0, until)
 
+    async def extend_locks(self, versions: Mapping[str, str | None], until: int) -> builtins.list[str]:
+        missing = []
+        for name, version in versions.items() if self.lock else ():
+            await self.bucket.receive("extend_lock", name)
+            named = (stored for stored in self.bucket.objects.get(name, []) if version and stored.version == version)
+            if (stored := next(named, None) or self._find_oldest(name)) is None:
+                missing.append(name)
+            else:
+                stored.locked_until = max(stored.locked_until or 0, until)
+        return sorted(missing)
+
 
 @dataclass
 class MemorySignedReader:
@@ -238,7 +263,7 @@ class MemorySignedReader:
         name, _, query = url.removeprefix(f"{self.bucket.url}/").partition("?")
         version, _, expires = query.partition("&")
         await self.bucket.receive("read_signed", name)
-        if not expires or int(expires) < self.bucket.clock():
+        if not expires or int(expires) < self.bucket.clock() or self.bucket.refuses_signed_urls:
             raise BucketRefusedError(
                 f"the signed URL of {name} has expired or is refused. Check that the operator runs"
             )

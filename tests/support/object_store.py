@@ -1,4 +1,4 @@
-"""Real object stores for tests: SeaweedFS for S3, and Azurite for Azure's blobs."""
+"""Real object stores for tests: SeaweedFS and MinIO for S3, and Azurite for Azure's blobs."""
 
 from __future__ import annotations
 
@@ -202,6 +202,29 @@ def start_s3(
         for number in (option.rpartition("=")[2] for option in command if ".port" in option):
             for left in Path("/tmp").glob(f"seaweedfs-*-{number}.sock"):  # noqa: S108
                 left.unlink(missing_ok=True)
+
+
+@contextmanager
+def start_minio(folder: Path) -> Iterator[S3Access]:
+    """MinIO on loopback, with its data and log in ``folder``. Its writer is its administrator, and so may delete."""
+    (folder / "data").mkdir(parents=True)
+    address, secret = f"127.0.0.1:{free_port()}", secrets.token_hex(20)
+    server = S3Access(
+        endpoint=f"http://{address}", secret_key=secret, writer_access_key="admin", writer_secret_key=secret
+    )
+    environment = {"HOME": str(folder), "MINIO_ROOT_USER": server.access_key, "MINIO_ROOT_PASSWORD": secret}
+    # It would look for updates, could report to its maker, and would serve a console on all addresses.
+    environment |= dict.fromkeys(("MINIO_UPDATE", "MINIO_CALLHOME_ENABLE", "MINIO_BROWSER"), "off")
+    command = [str(binaries.minio()), "server", "--quiet", "--address", address, str(folder / "data")]
+    process = Process(command, folder / "log", environment)
+    try:
+        wait_until(
+            lambda: server_listens(process, server.endpoint) and server.stores_objects(),
+            lambda: f"MinIO stores objects:\n{process.tail()}",
+        )
+        yield server
+    finally:
+        process.kill()
 
 
 @dataclass(frozen=True)

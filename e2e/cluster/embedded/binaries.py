@@ -181,6 +181,12 @@ def seaweedfs() -> Path:
 
 
 @cache
+def minio() -> Path:
+    """MinIO, another S3 server: the ready-made one, or where there is none the one on PATH."""
+    return _ready_made_or_on_path("minio-server", "minio", "2025.01.20")
+
+
+@cache
 def vault() -> Path:
     """Vault, a key manager: the ready-made one, or where there is none the one on PATH."""
     return _ready_made_or_on_path("vault", "vault", "2.0")

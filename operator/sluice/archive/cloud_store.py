@@ -11,8 +11,9 @@ import os
 import re
 import tempfile
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from functools import cache, cached_property
 from typing import Any
@@ -30,14 +31,24 @@ from sluice.archive.errors import (
     NameTakenError,
     ObjectLockedError,
 )
-from sluice.archive.store import BucketAddress, BucketLock, build_tls_context
-from sluice.archive.unused_names import is_name_unused
+from sluice.archive.s3_versions import ObjectVersion, find_versions, list_keys
+from sluice.archive.store import (
+    OLDEST_VERSION,
+    BucketAddress,
+    BucketLock,
+    SignedReader,
+    build_tls_context,
+    open_signed_reader,
+)
+from sluice.concurrent_tasks import run_concurrently
 from sluice.proxies import proxy_for
 
 RETRIES = 3
+_REQUESTS_AT_ONCE = 8
 _MOST_PRESENT = 10_000
 _PRESENT_FOR_MS = 300_000
 """Time for which a version is taken to exist. A bucket that is put back from a copy has other versions."""
+_NO_VERSIONS = ("NotImplemented",)
 _REFUSALS = {
     r"NoSuchBucket|ContainerNotFound|bucket does not exist": "its bucket doesn't exist. Create it, or correct the URL",
     r"Quota\w*Exceeded|StorageFull|InsufficientStorage|507 Insufficient|No writable volumes": (
@@ -232,6 +243,21 @@ class CloudStore:
             except FileNotFoundError:
                 await self.get(name)  # raises if it is the bucket that is missing
 
+    async def delete_all(self, names: Collection[str]) -> dict[str, int]:
+        """Delete objects, several at once."""
+        left = iter(names)
+
+        async def delete_some() -> None:
+            for name in left:
+                await CloudStore.delete(self, name)
+
+        await run_concurrently(*(delete_some() for _ in range(_REQUESTS_AT_ONCE)))
+        return {}
+
+    def open_signed_reader(self) -> SignedReader:
+        """A reader of signed URLs that trusts the same CA."""
+        return open_signed_reader(self.ca)
+
     async def sign(self, name: str, version: str | None, seconds: int) -> str:
         """A URL that reads an object."""
         with self._explaining(f"sign a URL for {name}"):
@@ -242,7 +268,13 @@ class CloudStore:
         return None
 
     async def extend_lock(self, name: str, until: int) -> None:
+        """Lock an object's first version at least until then, if the store has a lock."""
+        if await self.extend_locks({name: None}, until):
+            raise self._report_missing(name)
+
+    async def extend_locks(self, versions: Mapping[str, str | None], until: int) -> builtins.list[str]:
         """Do nothing, since these stores have no locks of Sluice's."""
+        return []
 
 
 class VersionedS3Store(CloudStore):
@@ -253,6 +285,8 @@ class VersionedS3Store(CloudStore):
         self._locking: tuple[int, Any] = (0, None)
         self._present: dict[str, str] = {}
         self._present_since = 0
+        # Its own threads, so that a bucket that hangs delays no other.
+        self._threads = ThreadPoolExecutor(_REQUESTS_AT_ONCE, "s3")
 
     def _choose_client(self, locked_until: int) -> Any:
         if self.lock is None:
@@ -327,29 +361,21 @@ class VersionedS3Store(CloudStore):
                     f"the CA of {self.url} can't be written to a file: {error.strerror}. Make TMPDIR writable"
                 ) from None
 
-        return await asyncio.to_thread(run)
+        return await asyncio.get_running_loop().run_in_executor(self._threads, run)
 
     def _locate(self, name: str, version: str | None) -> dict[str, str]:
         return {"Bucket": self._location.bucket, "Key": self._root + name} | ({"VersionId": version} if version else {})
 
-    async def _list_versions(
-        self, start: str, kinds: tuple[str, ...] = ("Versions",)
-    ) -> builtins.list[tuple[str, str]] | None:
-        """Names that begin with ``start``, with their versions from the newest on. None if the store has none."""
+    async def _find_versions(self, names: Collection[str]) -> dict[str, builtins.list[ObjectVersion]] | None:
+        """Each object's delete markers, and its versions from the newest on. None if the store has no versions."""
+        bucket, root, keys = self._location.bucket, self._root, [self._root + name for name in names]
+        found = await self._call("list versions", lambda boto: find_versions(boto, bucket, root, keys), _NO_VERSIONS)
+        return None if found is None else {name: found[root + name] for name in names}
 
-        def fetch(boto: Any) -> builtins.list[tuple[str, str]]:
-            pages = boto.get_paginator("list_object_versions").paginate(
-                Bucket=self._location.bucket, Prefix=self._root + start
-            )
-            found = [entry for page in pages for kind in kinds for entry in page.get(kind, ())]
-            return [(entry["Key"][len(self._root) :], entry["VersionId"]) for entry in found]
-
-        found: builtins.list[tuple[str, str]] | None = await self._call("list versions", fetch, ("NotImplemented",))
-        return found
-
-    async def _find_oldest(self, name: str) -> str | None:
-        versions = [version for found, version in await self._list_versions(name) or () if found == name]
-        return versions[-1] if versions else None
+    async def _find_oldest(self, names: Collection[str]) -> dict[str, str]:
+        """The first version of each object that has one."""
+        found = await self._find_versions(names) or {}
+        return {name: entry.version for name, entries in found.items() for entry in entries if not entry.is_marker}
 
     async def _choose_version(self, name: str, version: str | None) -> str | None:
         """This version, or else the oldest: a copy of an object has another id, or none."""
@@ -357,10 +383,12 @@ class VersionedS3Store(CloudStore):
             self._present.clear()
         if version is None or self._present.get(name) == version:
             return version
+        if version == OLDEST_VERSION:
+            return (await self._find_oldest([name])).get(name)
         try:
             await self.client.get_async(self._root + name, options={"version": version, "head": True})
         except (BaseError, OSError):  # HEAD tells no cause, and S3 answers a foreign id with 400
-            return await self._find_oldest(name)
+            return (await self._find_oldest([name])).get(name)
         if len(self._present) >= _MOST_PRESENT:
             self._present.clear()
         if not self._present:
@@ -370,32 +398,41 @@ class VersionedS3Store(CloudStore):
 
     async def get_oldest(self, name: str) -> bytes | None:
         """The first version of an object, or None."""
-        if "boto" not in vars(self):
-            bucket_url = f"{self.settings.get('endpoint', self._server)}/{self._location.bucket}"
-            if await asyncio.to_thread(is_name_unused, bucket_url, self._root + name, self.settings, self._address.ca):
-                return None
-        return await self.get(name, await self._find_oldest(name))
+        return await self.get(name, await self._choose_version(name, OLDEST_VERSION))
 
     async def list(
         self, prefix: str, *, after: str | None = None, limit: int | None = None, hidden: bool = False
     ) -> builtins.list[str]:
         """The names in a folder and below."""
-        if hidden and (versions := await self._list_versions(f"{prefix.strip('/')}/".lstrip("/"))) is not None:
-            return sorted({name for name, _ in versions if name > (after or "")})[:limit]
+        if hidden:
+            folder, root = f"{prefix.strip('/')}/".lstrip("/"), self._root
+            request = self._location.bucket, root + folder, root + after if after else "", limit
+            keys = await self._call("list versions", lambda boto: list_keys(boto, *request), _NO_VERSIONS)
+            if keys is not None:
+                return [key[len(root) :] for key in keys]
         return await super().list(prefix, after=after, limit=limit)
 
     async def delete(self, name: str) -> None:
-        """Delete all versions, the oldest last, so that no later one ever counts."""
-        versions = await self._list_versions(name, ("DeleteMarkers", "Versions"))
-        if versions is None:
-            return await super().delete(name)
-        for version in [version for found, version in versions if found == name]:
-            place = self._locate(name, version)
+        """Delete all versions of an object."""
+        if locked := await self.delete_all([name]):
+            raise ObjectLockedError(name, locked[name])
+
+    async def delete_all(self, names: Collection[str]) -> dict[str, int]:
+        """Delete all versions of these objects, several objects at once."""
+        if (found := await self._find_versions(names)) is None:
+            return await super().delete_all(names)
+        ends = await run_concurrently(*(self._delete_versions(name, entries) for name, entries in found.items()))
+        return {name: end for name, end in zip(found, ends, strict=True) if end is not None}
+
+    async def _delete_versions(self, name: str, entries: builtins.list[ObjectVersion]) -> int | None:
+        """Delete the oldest version last, so that no later one ever counts. Returns the end of a lock in the way."""
+        for entry in sorted(entries, key=lambda entry: not entry.is_marker):
+            place = self._locate(name, entry.version)
             try:
                 await self._call(f"delete {name}", lambda boto, at=place: boto.delete_object(**at))  # type: ignore[misc]
             except BucketRefusedError:
-                if (until := (await self._read_lock(name, version))[1]) and until > self._clock():
-                    raise ObjectLockedError(name, until) from None
+                if (until := (await self._read_lock(name, entry.version))[1]) and until > self._clock():
+                    return until
                 raise
         return None
 
@@ -418,17 +455,29 @@ class VersionedS3Store(CloudStore):
 
     async def locked_until(self, name: str) -> int | None:
         """The end of the lock of an object's first version."""
-        return (await self._read_lock(name, await self._find_oldest(name)))[1]
+        return (await self._read_lock(name, await self._choose_version(name, OLDEST_VERSION)))[1]
 
-    async def extend_lock(self, name: str, until: int) -> None:
-        """Lock an object's first version at least until then. A lock that is in force keeps its mode."""
-        if self.lock is None:
-            return
-        if (version := await self._find_oldest(name)) is None:
-            raise self._report_missing(name)
+    async def extend_locks(self, versions: Mapping[str, str | None], until: int) -> builtins.list[str]:
+        """Lock these versions at least until then. Versions are listed only where they are unknown or wrong."""
+        if (lock := self.lock) is None:
+            return []
+        left = set(versions)
+
+        async def try_version(name: str, version: str) -> None:
+            with suppress(BucketRefusedError):  # A copy has other versions. Any other refusal comes again below.
+                await self._lock_version(name, version, lock, until)
+                left.remove(name)
+
+        await run_concurrently(*(try_version(name, version) for name, version in versions.items() if version))
+        oldest = await self._find_oldest(left)
+        await run_concurrently(*(self._lock_version(name, version, lock, until) for name, version in oldest.items()))
+        return sorted(left - oldest.keys())
+
+    async def _lock_version(self, name: str, version: str, lock: BucketLock, until: int) -> None:
+        """A lock that is in force keeps its mode."""
         mode, present = await self._read_lock(name, version)
         if (present or 0) < until:
-            mode = mode if (present or 0) > self._clock() else self.lock.mode.upper()
+            mode = mode if (present or 0) > self._clock() else lock.mode.upper()
             request = {**self._locate(name, version), "Retention": {"Mode": mode, "RetainUntilDate": _to_date(until)}}
             await self._call(f"extend the lock of {name}", lambda boto: boto.put_object_retention(**request))
 

@@ -5,9 +5,10 @@ Every call may raise ``BucketUnreachableError`` or ``BucketRefusedError``.
 
 from __future__ import annotations
 
+import builtins
 import ssl
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, Protocol
@@ -17,6 +18,8 @@ from sluice.plan.archive.bucket_urls import BucketLocation, parse_bucket_url
 
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
+OLDEST_VERSION = "oldest"
+"""A version that no bucket has, for which `ObjectStore.get_range` and `ObjectStore.sign` take the oldest."""
 
 
 def read_clock_ms() -> int:
@@ -127,7 +130,7 @@ class ObjectStore(Protocol):
         """
 
     async def get_oldest(self, name: str) -> bytes | None:
-        """The first version of an object, even if it was overwritten or hidden. On S3, this may load boto3."""
+        """The first version of an object, even if it was overwritten or hidden. On S3, this loads boto3."""
 
     async def create(self, name: str, data: bytes | bytearray | memoryview, *, locked_until: int = 0) -> str | None:
         """Create an object, and return its version, if the bucket has versions.
@@ -139,19 +142,34 @@ class ObjectStore(Protocol):
     async def list(
         self, prefix: str, *, after: str | None = None, limit: int | None = None, hidden: bool = False
     ) -> list[str]:
-        """The whole names in the folder ``prefix`` and below, ascending. With ``hidden`` also those, by boto3."""
+        """The whole names in the folder ``prefix`` and below, ascending. With ``hidden`` also those, by boto3.
+
+        It reads no page beyond the one that reaches ``limit``. Set that for any folder that grows with the archive.
+        """
 
     async def delete(self, name: str) -> None:
         """Delete all versions of an object, if there are any, or raise ``ObjectLockedError``."""
 
+    async def delete_all(self, names: Collection[str]) -> dict[str, int]:
+        """Delete up to a few hundred objects, several at once. Returns those that stay, with the ends of their locks."""
+
     async def sign(self, name: str, version: str | None, seconds: int) -> str:
         """A URL with which anybody can read an object for a time."""
+
+    def open_signed_reader(self) -> SignedReader:
+        """A reader of its signed URLs, as a replay's workers have it."""
 
     async def locked_until(self, name: str) -> int | None:
         """The end of the lock of an object's first version, which may be past. None without a lock or an object."""
 
     async def extend_lock(self, name: str, until: int) -> None:
         """Lock an object's first version at least until then. A store without a lock does nothing."""
+
+    async def extend_locks(self, versions: Mapping[str, str | None], until: int) -> builtins.list[str]:
+        """Lock up to a few hundred objects, each in the version that `get_range` reads. Returns the missing ones.
+
+        For None, the first version is locked.
+        """
 
 
 class SignedReader(Protocol):

@@ -1,13 +1,12 @@
-"""What every store does: SeaweedFS with and without versions, Azurite, and the bucket in memory."""
+"""What every store does: SeaweedFS and MinIO with and without versions, Azurite, and the bucket in memory."""
 
 from __future__ import annotations
 
 import asyncio
-import subprocess
-import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
+from typing import Any
 
 import pytest
 
@@ -23,6 +22,7 @@ from sluice.archive.identity import create_identity
 from sluice.archive.keyrings import Keyrings
 from sluice.archive.store import (
     DAY_MS,
+    OLDEST_VERSION,
     BucketAddress,
     BucketLock,
     ObjectStore,
@@ -32,10 +32,13 @@ from sluice.archive.store import (
     read_clock_ms,
 )
 from tests.simulation.bucket import MemoryBucket, make_root_key
-from tests.support.object_store import S3Server
+from tests.support.object_store import S3Access, S3Server
 
 LOCK = BucketLock("Compliance", DAY_MS)
-WITH_VERSIONS = pytest.mark.parametrize("bucket", ["memory-versioned", "s3-versioned"], indirect=True)
+WITH_VERSIONS = pytest.mark.parametrize(
+    "bucket", ["memory-versioned", "s3-versioned", "minio-versioned"], indirect=True
+)
+WITH_TWO_IDENTITIES = pytest.mark.parametrize("bucket", ["memory-versioned", "s3-versioned"], indirect=True)
 
 
 @dataclass
@@ -48,13 +51,13 @@ class BucketUnderTest:
     overwrite: Callable[[str, bytes], object] | None = None
 
 
-def address_in(s3: S3Server, name: str, *, may_delete: bool = True) -> BucketAddress:
+def address_in(s3: S3Access, name: str, *, may_delete: bool = True) -> BucketAddress:
     key_id, secret = (s3.access_key, s3.secret_key) if may_delete else (s3.writer_access_key, s3.writer_secret_key)
     keys = {"AWS_ACCESS_KEY_ID": key_id, "AWS_SECRET_ACCESS_KEY": f"{secret}\n"}
     return BucketAddress.from_secret(f"s3://{name}/kafka/main/", keys, endpoint=f"{s3.endpoint}/")
 
 
-@pytest.fixture(params=["memory", "memory-versioned", "s3", "s3-versioned", "azure"])
+@pytest.fixture(params=["memory", "memory-versioned", "s3", "s3-versioned", "minio", "minio-versioned", "azure"])
 async def bucket(request: pytest.FixtureRequest) -> AsyncIterator[BucketUnderTest]:
     versioned = request.param.endswith("versioned")
     if request.param.startswith("memory"):
@@ -67,7 +70,7 @@ async def bucket(request: pytest.FixtureRequest) -> AsyncIterator[BucketUnderTes
         address = BucketAddress.from_secret(url, {"AZURE_STORAGE_CONNECTION_STRING": text}, endpoint=azurite.endpoint)
         made = BucketUnderTest(lambda lock=None: open_store(address, lock), open_signed_reader())
     else:
-        s3 = request.getfixturevalue("s3")
+        s3 = request.getfixturevalue(request.param.removesuffix("-versioned"))
         name = s3.create_bucket(locked=versioned)
         made = BucketUnderTest(
             lambda lock=None, may_delete=True: open_store(address_in(s3, name, may_delete=may_delete), lock),
@@ -164,10 +167,98 @@ async def test_deleting_removes_all_versions(bucket: BucketUnderTest) -> None:
     version = await store.create("keys/1", b"first")
     bucket.overwrite("keys/1", b"second")
     bucket.hide("keys/1")
-    with pytest.raises(BucketRefusedError, match="right"):
-        await bucket.open(may_delete=False).delete("keys/1")
     await store.delete("keys/1")
     assert (await store.get("keys/1", version), await store.list("keys", hidden=True)) == (None, [])
+
+
+@WITH_TWO_IDENTITIES
+async def test_deleting_without_the_right_names_the_right(bucket: BucketUnderTest) -> None:
+    store = bucket.open(may_delete=False)
+    await store.create("keys/1", b"first")
+    for request in (store.delete("keys/1"), store.delete_all(["keys/1"])):
+        with pytest.raises(BucketRefusedError, match="right"):
+            await request
+
+
+async def test_a_folder_is_listed_and_deleted_a_page_at_a_time(bucket: BucketUnderTest) -> None:
+    store, names = bucket.open(), [f"commits/{number:020}" for number in range(1, 61)]
+    for name in names:
+        await store.create(name, b"x")
+    for hidden in (False, True):
+        listed: list[str] = []
+        while page := await store.list("commits", after=listed[-1] if listed else None, limit=25, hidden=hidden):
+            assert len(page) == min(25, 60 - len(listed))
+            listed += page
+        assert listed == names
+    assert await store.list("commits", after="a", limit=1, hidden=True) == names[:1]
+    assert await store.list("commits", after="d", hidden=True) == []
+    some = [*names[:20], names[39], names[59]]
+    assert await store.delete_all([*some, "commits/gone", "packs/gone"]) == {}
+    assert await store.list("commits", hidden=True) == [name for name in names if name not in some]
+
+
+@WITH_VERSIONS
+async def test_objects_with_more_versions_than_a_page_has_are_listed_read_and_deleted(bucket: BucketUnderTest) -> None:
+    assert bucket.hide
+    assert bucket.overwrite
+    store, names = bucket.open(), ["commits/1", "commits/2", "commits/3"]
+    for name in names:
+        await store.create(name, b"first")
+    for _ in range(20):
+        bucket.overwrite("commits/2", b"later")
+        bucket.hide("commits/2")
+    assert await store.list("commits", limit=3, hidden=True) == names
+    assert await store.list("commits", after="commits/2", limit=1, hidden=True) == ["commits/3"]
+    assert [await store.get_oldest(name) for name in names] == [b"first"] * 3
+    assert await bucket.reader.read(await store.sign("commits/2", OLDEST_VERSION, 600), 0, 5) == b"first"
+    assert await store.delete_all(names[1:]) == {}
+    assert await store.list("commits", hidden=True) == ["commits/1"]
+
+
+@WITH_VERSIONS
+async def test_a_listing_is_found_among_its_pages_whose_names_continue_its_own(bucket: BucketUnderTest) -> None:
+    store, pages = bucket.open(), [f"listings/abc.{page}" for page in range(30)]
+    for name in (*pages, "listings/abc"):
+        await store.create(name, b"x")
+    assert await store.get_oldest("listings/abc") == b"x"
+    await store.delete("listings/abc")
+    assert await store.list("listings", hidden=True) == sorted(pages)
+
+
+@pytest.mark.parametrize("server", ["s3", "minio"])
+async def test_a_few_objects_cost_one_short_page_of_versions_wherever_they_are_in_their_folder(
+    server: str, request: pytest.FixtureRequest
+) -> None:
+    s3 = request.getfixturevalue(server)
+    store: Any = open_store(address_in(s3, s3.create_bucket(locked=True)))
+    names = [f"commits/{number:020}" for number in range(1, 101)]
+    for name in names:
+        await store.create(name, b"x")
+    pages: list[int] = []
+    store.boto.meta.events.register(
+        "after-call.s3.ListObjectVersions", lambda parsed, **_: pages.append(len(parsed.get("Versions", ())))
+    )
+    for at in (0, 48, 88):
+        assert await store.list("commits", after=names[at], limit=5, hidden=True) == names[at + 1 : at + 6]
+        assert await store.get_oldest(names[at]) == b"x"
+        assert await store.delete_all(names[at : at + 5]) == {}
+    assert len(pages) == 9
+    assert max(pages) <= 21
+
+
+@WITH_VERSIONS
+async def test_many_objects_are_locked_in_the_versions_that_are_read_and_missing_ones_are_named(
+    bucket: BucketUnderTest,
+) -> None:
+    assert bucket.overwrite
+    store, later = bucket.open(LOCK), (read_clock_ms() // DAY_MS + 5) * DAY_MS
+    versions = {name: await bucket.open().create(name, b"x") for name in ("packs/a", "packs/b", "commits/1", "free/1")}
+    bucket.overwrite("commits/1", b"later")
+    former = "6775adb0d7b2a3e1f09c4b5d8e7f6a01"
+    wanted = {"packs/a": versions["packs/a"], "packs/b": former, "commits/1": None, "packs/c": former, "keys/1": None}
+    assert await store.extend_locks(wanted, later) == ["keys/1", "packs/c"]
+    assert await store.delete_all(versions) == dict.fromkeys(("packs/a", "packs/b", "commits/1"), later)
+    assert await store.get_oldest("free/1") is None
 
 
 @WITH_VERSIONS
@@ -189,7 +280,7 @@ async def test_a_lock_only_grows_and_prevents_deletion(bucket: BucketUnderTest) 
     assert await store.locked_until("packs/unlocked") == later
 
 
-@WITH_VERSIONS
+@WITH_TWO_IDENTITIES
 async def test_an_archive_begins_in_a_locked_bucket_without_a_right_to_delete(bucket: BucketUnderTest) -> None:
     store = bucket.open(LOCK, may_delete=False)
     for _ in range(2):
@@ -202,7 +293,7 @@ async def test_an_archive_begins_in_a_locked_bucket_without_a_right_to_delete(bu
     assert await Keyrings(store, archive_id, make_root_key()).get(keys) == keys
 
 
-@pytest.mark.parametrize("bucket", ["memory", "s3", "azure"], indirect=True)
+@pytest.mark.parametrize("bucket", ["memory", "s3", "minio", "azure"], indirect=True)
 async def test_a_lock_is_refused_where_the_bucket_has_none(bucket: BucketUnderTest) -> None:
     with pytest.raises(BucketRefusedError, match=r"[Rr]emove lock"):
         await check_bucket(bucket.open(LOCK))
@@ -268,19 +359,3 @@ async def test_a_write_whose_answer_is_lost_is_found_by_reading_back(s3: S3Serve
         version = await open_store(replace(address, endpoint=endpoint)).create("commits/1", b"mine")
     assert version
     assert await open_store(address).get("commits/1", version) == b"mine"
-
-
-def test_writing_and_reading_with_a_lock_load_no_boto3(s3: S3Server) -> None:
-    address = address_in(s3, s3.create_bucket(locked=True))
-    program = f"""
-import asyncio, sys
-from sluice.archive.store import *
-store = open_store(BucketAddress({address.url!r}, {s3.endpoint!r}, credentials={address.credentials!r}), {LOCK!r})
-async def write():
-    await store.create("packs/1", b"x")
-    print(await store.get("packs/1"), await store.get_oldest("packs/2"), await store.list("packs"), end=" ")
-    print("botocore" in sys.modules)
-asyncio.run(write())
-"""
-    printed = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
-    assert printed.stdout == "b'x' None ['packs/1'] False\n", printed.stderr

@@ -151,7 +151,7 @@ async def test_a_store_that_is_kept_notices_that_a_bucket_has_other_versions_now
     store.client = SimpleNamespace(get_async=AsyncMock())
     assert "versionId=original" in await store.sign("a", "original", 60)
     store.client.get_async.side_effect = FileNotFoundError
-    store._list_versions = AsyncMock(return_value=[("a", "copied")])
+    store._find_oldest = AsyncMock(return_value={"a": "copied"})
     now += 300_000
     assert "versionId=copied" in await store.sign("a", "original", 60)
 
