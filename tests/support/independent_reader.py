@@ -37,23 +37,55 @@ class IndependentReader:
             self.amendments[link["amendment"]["kind"]].append(link["amendment"])
         self.commits = self._read_chain("commits/")
 
-    def read(self, topic_id: str, partition: int, *, restore: bool = False) -> list[tuple]:
-        """Key, value, timestamp, headers and offset of each record of a partition."""
+    def read(self, topic_id: str, partition: int, *, restore: bool = False, commit: int | None = None) -> list[tuple]:
+        """Key, value, timestamp, headers and offset of each record of a partition.
+
+        With ``restore``, those of the restore point in ``commit``, or of the newest one.
+        """
+        if restore:
+            chosen = self._choose_for_restore(topic_id, partition, commit or self.commits[-1]["point_commit"])
+        else:
+            chosen = _choose_for_replay(self._collect(topic_id, partition, self.commits[-1]["number"]))
+        opened = {id(chunk): chunk for chunk in chosen.values()}
+        opened = {number: self._decrypt(chunk) for number, chunk in opened.items()}
+        records = filter(None, (opened[id(chunk)].get(offset) for offset, chunk in sorted(chosen.items())))
+        return [record for record in records if not self._is_erased(topic_id, partition, record[0], record[-1])]
+
+    def _collect(self, topic_id, partition, last):
         expiry, chunks = self.amendments["expiry"][-1], []
         for commit in self.commits:
-            if commit["number"] < expiry["kept"].get(topic_id, expiry["first_commit"]):
-                continue
-            for t, p, first, _, cause in commit["gaps"]:
-                if (commit["topics"][t], p, cause) == (topic_id, partition, "Replaced"):
-                    chunks = [{**chunk, "end": min(chunk["end"], first)} for chunk in chunks]
-            own = [c for c in self._replace(commit) if (c["key"][0], c["partition"]) == (topic_id, partition)]
-            chunks += sorted(own, key=lambda chunk: chunk["base"])
-        by_offset = {}
-        for chunk in chunks if restore else sorted(chunks, key=lambda chunk: chunk["base"])[::-1]:
-            records = self._decrypt(chunk)
-            by_offset |= {offset: records.get(offset) for offset in range(chunk["first"], chunk["end"])}
-        records = [record for _, record in sorted(by_offset.items()) if record]
-        return [record for record in records if not self._is_erased(topic_id, partition, record[0], record[-1])]
+            if expiry["kept"].get(topic_id, expiry["first_commit"]) <= commit["number"] <= last:
+                for cut in _list_cuts(commit, topic_id, partition):
+                    chunks = [{**chunk, "end": min(chunk["end"], cut)} for chunk in chunks]
+                chunks += self._list_own(commit, topic_id, partition)
+        return [chunk for chunk in chunks if chunk["first"] < chunk["end"]]
+
+    def _list_own(self, commit, topic_id, partition):
+        expiry = self.amendments["expiry"][-1]
+        own = [c for c in self._replace(commit) if (c["key"][0], c["partition"]) == (topic_id, partition)]
+        for chunk in own:
+            chunk["damaged"] = any(
+                (expiry["topics"][t], p, base) == (topic_id, partition, chunk["base"])
+                and first <= chunk["first"] < end
+                and first_commit <= commit["number"] <= last_commit
+                for t, p, first, end, base, first_commit, last_commit in expiry.get("damaged", ())
+            )
+        return sorted(own, key=lambda chunk: (chunk["base"], chunk["first"]))
+
+    def _choose_for_restore(self, topic_id, partition, number):
+        (own,) = (commit for commit in self.commits if commit["number"] == number)
+        (topic,) = (row for row in own["point"]["topics"] if own["topics"][row[0]] == topic_id)
+        start, end = topic[4][partition], topic[5][partition]
+        chunks, limit = self._collect(topic_id, partition, number)[::-1], end
+        for commit in (commit for commit in self.commits if commit["number"] > number):
+            limit = min([limit, *_list_cuts(commit, topic_id, partition)])
+            for chunk in self._list_own(commit, topic_id, partition):
+                if chunk["base"]:
+                    chunks.append({**chunk, "end": min(chunk["end"], limit)})
+                else:
+                    limit = min(limit, chunk["first"])
+        by_offset = _list_by_offset(sorted(chunks, key=lambda chunk: chunk["damaged"]))
+        return {offset: having[0] for offset, having in by_offset.items() if start <= offset < end}
 
     def _list(self, folder):
         return sorted(name for name in self.objects if name.startswith(folder))
@@ -106,6 +138,34 @@ class IndependentReader:
             for t, p, end in erased["ends"]
             if (erased["topics"][t], p) == (topic_id, partition) and offset < end
         )
+
+
+def _list_cuts(commit, topic_id, partition):
+    gaps = commit["gaps"]
+    return [at for t, p, at, _, cause in gaps if (commit["topics"][t], p, cause) == (topic_id, partition, "Replaced")]
+
+
+def _list_by_offset(chunks):
+    by_offset = {}
+    for chunk in chunks:
+        for offset in range(chunk["first"], chunk["end"]):
+            by_offset.setdefault(offset, []).append(chunk)
+    return by_offset
+
+
+def _choose_for_replay(chunks):
+    number, end = 0, None
+    for chunk in (chunk for chunk in chunks if chunk["base"]):
+        number += chunk["first"] != end
+        chunk["pass"], end = number, chunk["end"]
+    chosen, newest = {}, 0
+    for offset, having in sorted(_list_by_offset(chunks).items(), reverse=True):
+        sound = [chunk for chunk in having if not chunk["damaged"]]
+        chosen[offset] = min(sound or having, key=lambda chunk: chunk["base"])
+        if sound and chosen[offset]["base"]:
+            chosen[offset] = next((chunk for chunk in sound if chunk["pass"] >= newest), sound[-1])
+            newest = max(newest, chosen[offset]["pass"])
+    return chosen
 
 
 def _open_box(key, box, context):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
 from operator import attrgetter
@@ -12,18 +12,22 @@ from typing import TYPE_CHECKING, Final
 from sluice.archive.chain import AmendmentChain, CommitChain, find_named_commit
 from sluice.archive.chunk_walk import ChunkWalk, has_chunk, may_share_chunks
 from sluice.archive.commit_tree import CommitTree, explain_lost_commit
+from sluice.archive.compaction import CompactionHistory
+from sluice.archive.copies import MAX_OFFSET as MAX_OFFSET
+from sluice.archive.copies import PartitionCopies
 from sluice.archive.errors import ArchiveError, DamagedArchiveError, NameTakenError
+from sluice.archive.later_bases import LaterBases
 from sluice.archive.listings import ListingWriter, apply_listing
-from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, choose_runs, cover_commits
+from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, cover_commits
 from sluice.plan.archive.amendments import Amendment, Amendments, ArchiveExpiry, NewTimeline
-from sluice.plan.archive.commits import ArchiveCommit, Chunk, Gap, KeyId, PartitionId
+from sluice.plan.archive.commits import ArchiveCommit, Chunk, DamagedCopy, Gap, KeyId, PartitionId
+from sluice.plan.archive.offset_ranges import subtract_ranges
 
 if TYPE_CHECKING:
     from sluice.archive.store import ObjectStore
 
 OffsetRanges = Mapping[PartitionId, tuple[int, int]]
 """The offsets ``[start, end)`` of each partition."""
-MAX_OFFSET: Final = 2**63 - 1
 _KEPT_TOTALS: Final = 4
 
 
@@ -75,6 +79,7 @@ class Catalog:
     """An archive as of the last `refresh`. Concurrent tasks may share it.
 
     ``as_of`` is a commit's number, and leaves out all later commits; amendments always apply.
+    ``newest_copy`` reads as a restore does, which takes from later bases what it can't get otherwise.
     Methods raise `ArchiveError`. ``read_index_keys`` is called at each refresh.
     """
 
@@ -85,7 +90,9 @@ class Catalog:
         self.commit_chain = CommitChain(store, archive_id, {})
         self.amendment_chain = AmendmentChain(store, archive_id, {})
         self.tree = CommitTree(self.commit_chain)
+        self.compaction = CompactionHistory(self)
         self._read_index_keys = read_index_keys
+        self._later: list[LaterBases] = []
         self._totals: list[tuple[ArchiveExpiry, CommitSummary]] = []
         self._adding_up, self._amending = asyncio.Lock(), asyncio.Lock()
 
@@ -110,6 +117,8 @@ class Catalog:
         """Add an amendment, unless the archive has it. Raises `NameTakenError` if another process got in between."""
         async with self._amending:
             have, newest = await self.refresh_amendments(), max(1, self._last(None))
+            if isinstance(amendment, ArchiveExpiry):  # a verification may have recorded damage since it was planned
+                amendment = _add_damage(amendment, have.expiry.damaged)
             if amendment in (*have.timelines, *have.erased, *have.replaced, have.expiry):
                 return
             if isinstance(amendment, NewTimeline) and any(t.number >= amendment.number for t in have.timelines):
@@ -120,6 +129,13 @@ class Catalog:
             ):
                 raise ValueError("the newest commit never expires, since the writer continues from it")
             await self.amendment_chain.append(amendment)
+
+    async def record_damage(self, damaged: Iterable[DamagedCopy]) -> None:
+        """Replace the list of damaged copies. Raises `NameTakenError` if another process got in between."""
+        async with self._amending:
+            present = (await self.refresh_amendments()).expiry
+            if (expiry := _add_damage(present, damaged)) != present:
+                await self.amendment_chain.append(expiry)
 
     async def summarize(self, most: int = 16) -> int:
         """Write up to ``most`` missing summaries, each from 64 objects. Returns how many; if ``most``, call again."""
@@ -141,13 +157,17 @@ class Catalog:
         """All incarnations of all topics in unexpired commits, by name and then oldest first."""
         return sorted((await self._add_up(None)).topics.values(), key=attrgetter("name", "first_commit", "topic_id"))
 
+    async def find_topic(self, topic_id: str) -> ArchivedTopic | None:
+        """One of `topics`."""
+        return (await self._add_up(None)).topics.get(topic_id)
+
     async def extents(self, topic_id: str, *, as_of: int | None = None) -> dict[int, PartitionExtent]:
         """The extent of each partition of a topic, by number."""
         total, extents = await self._add_up(as_of), {}
         for number in range(total.topics[topic_id].partitions if topic_id in total.topics else 0):
             if (partition := total.partitions.get(PartitionId(topic_id, number))) is None:
                 continue
-            runs, covered = choose_runs(partition.runs, 0, MAX_OFFSET), list[tuple[int, int]]()
+            runs, covered = PartitionCopies(partition.runs).choose_for_replay(0, MAX_OFFSET), list[tuple[int, int]]()
             for run in runs:
                 covered.append((covered.pop()[0] if covered and covered[-1][1] == run.first else run.first, run.end))
             extents[number] = PartitionExtent(
@@ -170,7 +190,7 @@ class Catalog:
         Take from a chunk only offsets below its ``end``, which may be lowered, and from the ``end`` of the chunk
         before, or the range's start. A lowered one has no ``epoch``. `extents` tells the offsets that are passed over.
         """
-        walk = ChunkWalk(self.tree, self.replace_chunks, await self._choose(ranges, as_of, newest_copy))
+        walk = ChunkWalk(self.tree, self.replace_chunks, await self.choose_copies(ranges, as_of, newest_copy))
         async with aclosing(walk.by_commit()) as commits:
             async for found in commits:
                 for chunk in found:
@@ -179,7 +199,46 @@ class Catalog:
 
     async def walk_for_restore(self, ranges: OffsetRanges, commit: int) -> ChunkWalk:
         """The chunks that a restore of this commit's point reads, as in `chunks`. The walk goes on after damage."""
-        return ChunkWalk(self.tree, self.replace_chunks, await self._choose(ranges, commit, True), passes_damage=True)
+        runs = await self.choose_copies(ranges, commit, True)
+        return ChunkWalk(self.tree, self.replace_chunks, runs, passes_damage=True)
+
+    async def choose_copies(
+        self, ranges: OffsetRanges, as_of: int | None, newest_copy: bool
+    ) -> dict[PartitionId, list[ChunkRun]]:
+        """The parts of runs that have each archived offset of ``ranges`` once, in ascending order."""
+        if newest_copy:
+            copies, choose = await self.list_point_copies(ranges, as_of), PartitionCopies.choose_for_restore
+        else:
+            copies, choose = await self.list_copies(ranges, as_of), PartitionCopies.choose_for_replay
+        return {place: runs for place, its in copies.items() if (runs := choose(its, *ranges[place]))}
+
+    async def list_copies(
+        self, places: Iterable[PartitionId], as_of: int | None = None
+    ) -> dict[PartitionId, PartitionCopies]:
+        """The copies of those partitions that the archive has."""
+        partitions, damaged = (await self._add_up(as_of)).partitions, dict[PartitionId, list[DamagedCopy]]()
+        for copy in self.amendments.expiry.damaged:
+            damaged.setdefault(copy.place, []).append(copy)
+        return {p: PartitionCopies(partitions[p].runs, (), damaged.get(p, ())) for p in places if p in partitions}
+
+    async def list_point_copies(self, ranges: OffsetRanges, as_of: int | None) -> dict[PartitionId, PartitionCopies]:
+        """As `list_copies`, and with later bases for each range that lacks a sound copy of any offset."""
+        copies = await self.list_copies(ranges, as_of)
+        if lacking := [place for place, its in copies.items() if subtract_ranges([ranges[place]], its.list_sound())]:
+            later = await self.find_later_bases(self._last(as_of))
+            copies |= {place: replace(copies[place], later=later.get(place, ())) for place in lacking}
+        return copies
+
+    async def find_later_bases(self, after: int) -> Mapping[PartitionId, Sequence[ChunkRun]]:
+        """The bases after a commit that have the records which the partitions had then."""
+        total = await self._add_up(after)
+        async with self._adding_up:
+            self._later = [known for known in self._later if known.expiry == self.amendments.expiry]
+            later = next((known for known in self._later if known.after == after), None)
+            later = later or LaterBases(total, self.amendments.expiry)
+            self._later = [later, *(known for known in self._later if known is not later)][:_KEPT_TOTALS]
+            await later.read_until(self.tree, self._last(None))
+            return later.runs
 
     async def stored_chunks(
         self, topic_id: str, key: KeyId | None = None, *, as_of: int | None = None
@@ -243,6 +302,15 @@ class Catalog:
                     return await self.read_commit(commit.number)
         return None
 
+    async def find_next_point(self, first: int) -> ArchiveCommit | None:
+        """The first commit from ``first`` on that has a restore point."""
+        blocks = cover_commits(first, self.head.point_commit if self.head else 0)
+        async with aclosing(self.tree.walk(blocks, (), lambda summary: summary.point_ms is not None)) as commits:
+            async for commit in commits:
+                if commit.point:
+                    return await self.read_commit(commit.number)
+        return None
+
     async def commit_at(self, time_ms: int) -> ArchiveCommit | None:
         """The commit before the first one that is later than ``time_ms``; None if that is missing or expired."""
         first, last = self.first_commit, self._last(None)
@@ -286,21 +354,11 @@ class Catalog:
             self._totals = [(expiry, total), *others][:_KEPT_TOTALS]
             return total
 
-    async def _choose(
-        self, ranges: OffsetRanges, as_of: int | None, newest_copy: bool
-    ) -> dict[PartitionId, list[ChunkRun]]:
-        partitions = (await self._add_up(as_of)).partitions
-        return {
-            place: runs
-            for place, (start, end) in ranges.items()
-            if place in partitions and (runs := choose_runs(partitions[place].runs, start, end, newest_copy))
-        }
-
     async def _search(
         self, ranges: OffsetRanges, fits: Callable[[Chunk | ChunkRun], bool], *, backwards: bool
     ) -> dict[PartitionId, tuple[Chunk, int]]:
         """The lowest chunk that fits with its first offset, or the highest with its end."""
-        chosen = await self._choose(ranges, None, False)
+        chosen = await self.choose_copies(ranges, None, False)
         order = -1 if backwards else 1
         chosen = {place: fitting[::order] for place, runs in chosen.items() if (fitting := list(filter(fits, runs)))}
         found: dict[PartitionId, tuple[Chunk, int]] = {}
@@ -333,3 +391,9 @@ class Catalog:
                 if not chosen:
                     break
         return found
+
+
+def _add_damage(expiry: ArchiveExpiry, damaged: Iterable[DamagedCopy]) -> ArchiveExpiry:
+    """The expiry with those of the copies that it leaves."""
+    left = (copy for copy in damaged if copy.last_commit >= expiry.first_commit_of(copy.place.topic_id))
+    return replace(expiry, damaged=tuple(left))

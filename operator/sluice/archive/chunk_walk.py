@@ -92,7 +92,8 @@ class ChunkWalk:
                 )
 
     def _has_next(self, summary: CommitSummary) -> bool:
-        return any(
+        # A restore may need a base that the summary lacks, since an unclean election after the base has cut it off.
+        return any(place in self._cursors for place in summary.cut_places) or any(
             (run.first <= cursor.offset or bool(cursor.unreadable))
             and cursor.offset < run.end
             and may_share_chunks(run, cursor.run)

@@ -15,6 +15,7 @@ from sluice.plan.archive.commits import (
     ArchiveCommit,
     ArchivePosition,
     Chunk,
+    DamagedCopy,
     Gap,
     GapCause,
     KeyId,
@@ -138,6 +139,7 @@ def encode_commit(commit: ArchiveCommit) -> Document:
         **encode_chunks(commit.chunks, topics),
         "gaps": encode_gaps(commit.gaps, topics),
         "stuck": [(topics[topic_id], p, reason) for (topic_id, p), reason in commit.stuck.items()],
+        "compacted": [(topics[topic_id], retention) for topic_id, retention in commit.compacted.items()],
         "point": None if commit.point is None else _encode_point(commit.point, topics),
     }
     return {**document, "topics": list(topics)}
@@ -178,6 +180,7 @@ def decode_commit(
             PartitionId(topics[t], require_type(int, p)): require_type(str, reason)
             for t, p, reason in document["stuck"]
         },
+        compacted={topics[t]: retention for t, retention in number_rows(document.get("compacted", []))},
         digest=digest,
     )
 
@@ -241,8 +244,29 @@ def encode_amendment(amendment: Amendment) -> Document:
         case ReplacedKey(key_id, listing, last_commit, erasures):
             where = {"listing": listing, "last_commit": last_commit}
             return {"kind": "replaced", "key": tuple(key_id), **where, "erasures": erasures}
-        case ArchiveExpiry(first_commit, kept, keep):
-            return {"kind": "expiry", "first_commit": first_commit, "kept": dict(kept), "keep": keep}
+        case ArchiveExpiry():
+            return _encode_expiry(amendment)
+
+
+def _encode_expiry(expiry: ArchiveExpiry) -> Document:
+    topics: IndexTable[str] = IndexTable()
+    damaged = [(topics[copy.place.topic_id], copy.place.partition, *map(int, copy[1:])) for copy in expiry.damaged]
+    commits = {"first_commit": expiry.first_commit, "kept": dict(expiry.kept), "for_points": sorted(expiry.for_points)}
+    return {"kind": "expiry", **commits, "keep": expiry.keep, "damaged": damaged, "topics": list(topics)}
+
+
+def _decode_expiry(value: Document) -> ArchiveExpiry:
+    topics = read_topic_ids(value) if "damaged" in value else {}
+    return ArchiveExpiry(
+        require_type(int, value["first_commit"]),
+        {topic_id: require_type(int, first) for topic_id, first in value["kept"].items()},
+        require_type(str, value.get("keep", "")),
+        frozenset(require_type(str, topic_id) for topic_id in value.get("for_points", ())),
+        tuple(
+            DamagedCopy(PartitionId(topics[t], p), first, end, base > 0, first_commit, last_commit)
+            for t, p, first, end, base, first_commit, last_commit in number_rows(value.get("damaged", []))
+        ),
+    )
 
 
 def decode_amendment(value: Document, name: str) -> Amendment:
@@ -263,8 +287,5 @@ def decode_amendment(value: Document, name: str) -> Amendment:
                 key, require_type(str, value["listing"]), require_type(int, value["last_commit"]), erasures
             )
         case "expiry":
-            kept = {topic_id: require_type(int, first) for topic_id, first in value["kept"].items()}
-            return ArchiveExpiry(
-                require_type(int, value["first_commit"]), kept, require_type(str, value.get("keep", ""))
-            )
+            return _decode_expiry(value)
     raise refuse_newer_format(name)

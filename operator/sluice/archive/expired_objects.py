@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.archive.catalog import Catalog
 from sluice.archive.chain import commit_name
+from sluice.archive.copies import PartitionCopies
 from sluice.archive.errors import ObjectLockedError
 from sluice.archive.store import ObjectStore
-from sluice.archive.summaries import CommitSummary, PartitionSummary, choose_runs, cover_commits
+from sluice.archive.summaries import CommitSummary, PartitionSummary, cover_commits
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, count_covered
 from sluice.plan.archive.expiry import add_days, find_first_needed_day
 from sluice.plan.archive.following import format_key_day
@@ -35,7 +36,7 @@ async def find_uncovered_topics(catalog: Catalog, point: ArchiveCommit, first_co
             if number < len(topic.ends):
                 start, end = topic.starts[number], topic.ends[number]
                 runs = left.partitions.get(PartitionId(topic.topic_id, number), PartitionSummary()).runs
-                after = sum(run.end - run.first for run in choose_runs(runs, start, end))
+                after = sum(run.end - run.first for run in PartitionCopies(runs).choose_for_restore(start, end))
                 if after < count_covered(extent.covered, start, end):
                     uncovered.add(topic.topic_id)
     return uncovered

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
@@ -97,14 +96,15 @@ class PartitionSummary(NamedTuple):
                 if gap.cause is GapCause.REPLACED or gap.first < at
             )
         for run in later.runs:
-            runs = _append_run(runs, run)
+            runs = append_run(runs, run)
         for gap in later.gaps:
             gaps = _append_gap(gaps, gap)
         position = later if later.offset >= 0 else self
         return PartitionSummary(position.offset, position.epoch, cut, runs, gaps)
 
 
-def _append_run(runs: tuple[ChunkRun, ...], run: ChunkRun) -> tuple[ChunkRun, ...]:
+def append_run(runs: tuple[ChunkRun, ...], run: ChunkRun) -> tuple[ChunkRun, ...]:
+    """The runs with a later one, which is joined to the run that it continues."""
     for index in reversed(range(len(runs))):
         first, end, base, first_commit, _, records, size, low, high, closed = runs[index]
         if base != run.base and (end <= run.first or run.end <= first):
@@ -122,28 +122,6 @@ def _append_gap(gaps: tuple[Gap, ...], gap: Gap) -> tuple[Gap, ...]:
     if gaps and gaps[-1].end == gap.first and gaps[-1].cause is gap.cause is not GapCause.REPLACED:
         return (*gaps[:-1], gap._replace(first=gaps[-1].first))
     return (*gaps, gap)
-
-
-def choose_runs(runs: Sequence[ChunkRun], start: int, end: int, newest_copy: bool = False) -> list[ChunkRun]:
-    """The parts of runs that have each archived offset of ``[start, end)`` once, in ascending order."""
-    sign = -1 if newest_copy else 1
-    waiting = sorted(
-        ((run.first, 0 if newest_copy else run.base, sign * age) for age, run in enumerate(runs)), reverse=True
-    )
-    begun: list[tuple[int, int]] = []
-    parts: list[list[int]] = []
-    while start < end and (waiting or begun):
-        while waiting and waiting[-1][0] <= start:
-            heapq.heappush(begun, waiting.pop()[1:])
-        while begun and runs[sign * begun[0][1]].end <= start:
-            heapq.heappop(begun)
-        stop = min(end, waiting[-1][0]) if waiting else end
-        if begun:
-            age = sign * begun[0][1]
-            stop = min(stop, runs[age].end)
-            parts.append([age, parts.pop()[1] if parts and parts[-1][0] == age else start, stop])
-        start = stop
-    return [runs[age].clip(first, stop) for age, first, stop in parts]
 
 
 class ArchivedTopic(NamedTuple):
@@ -185,6 +163,7 @@ class CommitSummary:
         latest_ms: the latest time of a commit.
         point_ms: the earliest time of a restore point, if it has one.
         runs: in a summary that was just read, the runs of all partitions. They are quicker to decode and search.
+        cut_places: likewise, the partitions with an unclean election. Their runs lack the chunks that it has cut off.
     """
 
     last: int = 0
@@ -195,6 +174,7 @@ class CommitSummary:
     topics: dict[str, ArchivedTopic] = field(default_factory=dict)
     partitions: dict[PartitionId, PartitionSummary] = field(default_factory=dict)
     runs: Sequence[tuple[PartitionId, ChunkRun]] = field(default=(), compare=False)
+    cut_places: Sequence[PartitionId] = field(default=(), compare=False)
 
     def add(self, later: CommitSummary) -> None:
         """Extend it by the commits that follow. Raises `DamagedArchiveError` if their hashes don't."""
@@ -218,7 +198,7 @@ def summarize_commit(commit: ArchiveCommit) -> CommitSummary:
     for place, first, end, records, low, high, _, _, _, _, size, base in chunks:
         run = ChunkRun(first, end, int(base), number, number, records, size, low, high)
         earlier = runs.get(place, ())
-        runs[place] = _append_run(earlier, run) if first < end else earlier
+        runs[place] = append_run(earlier, run) if first < end else earlier
     partitions = {
         place: PartitionSummary(position.offset, position.epoch, -1, runs.pop(place, ()))
         for place, position in commit.positions.items()
@@ -281,7 +261,9 @@ def decode_summary(document: Document, wanted: Container[str] | None = None, *, 
     hashes = require_type(str, document["previous"]), require_type(str, document["digest"])
     point_ms = None if document["point_ms"] is None else require_type(int, document["point_ms"])
     latest_ms = require_type(int, document["latest_ms"])
-    return CommitSummary(require_type(int, document["last"]), *hashes, latest_ms, point_ms, followed, partitions, runs)
+    cut = [PartitionId(topics[t], p) for t, p, _, _, at in document["partitions"] if at >= 0 and t in topics]
+    last = require_type(int, document["last"])
+    return CommitSummary(last, *hashes, latest_ms, point_ms, followed, partitions, runs, cut)
 
 
 def _decode_partitions(

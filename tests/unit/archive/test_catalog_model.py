@@ -10,7 +10,7 @@ import pytest
 from sluice.archive import chain, summaries, verify
 from sluice.archive.catalog import MAX_OFFSET
 from sluice.plan.archive.amendments import ArchiveExpiry
-from sluice.plan.archive.commits import Gap, GapCause, KeyId, PartitionId
+from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, KeyId, PartitionId
 from tests.support.archives import ArchiveBuilder, ArchivedRecord, parse_batches
 from tests.support.independent_reader import IndependentReader
 
@@ -25,6 +25,7 @@ class ModelCopy:
     end: int
     base: bool
     records: dict[int, ArchivedRecord]
+    is_damaged: bool = False
 
 
 @dataclass
@@ -47,12 +48,38 @@ class CatalogModel:
     def offsets(self, place, as_of, newest=False):
         """By archived offset, the copy that counts."""
         copies = [c for c in self.copies if c.place == place and self.counts(c.commit, place.topic_id, as_of)]
-        found = {}
-        for copy in sorted(
-            copies, key=lambda c: (c.commit, c.base) if newest else (c.base, c.commit), reverse=not newest
-        ):
-            found |= dict.fromkeys(range(copy.first, min(copy.end, self.cut(place, copy.commit, as_of))), copy)
+        copies.sort(key=lambda copy: (copy.commit, copy.base))
+        having, passes, end = {}, [0], None
+        for copy in copies:
+            stop = min(copy.end, self.cut(place, copy.commit, as_of))
+            if copy.base and copy.first < stop:
+                passes.append(passes[-1] + (copy.first != end))
+                end = stop
+            for offset in range(copy.first, stop):
+                having.setdefault(offset, []).append((copy, passes[-1]))
+        if newest:
+            return self._choose_for_restore(place, as_of, having)
+        found, newest_pass = {}, 0
+        for offset, own in sorted(having.items(), reverse=True):
+            sound = [(copy, number) for copy, number in own if not copy.is_damaged]
+            if firsts := [copy for copy, _ in sound if not copy.base]:
+                found[offset] = firsts[0]
+            elif sound:
+                found[offset], number = next((each for each in sound if each[1] >= newest_pass), sound[-1])
+                newest_pass = max(newest_pass, number)
+            else:
+                found[offset] = min((copy for copy, _ in own), key=lambda copy: copy.base)
         return dict(sorted(found.items()))
+
+    def _choose_for_restore(self, place, as_of, having):
+        ranked = {offset: [copy for copy, _ in reversed(own)] for offset, own in having.items()}
+        followed = [c for c in self.commits if place in c.positions and self.counts(c.number, place.topic_id, as_of)]
+        for copy in self.copies if followed else ():
+            if copy.place == place and copy.base and copy.commit > as_of:
+                end = min(copy.end, followed[-1].positions[place].offset, self.cut(place, as_of, copy.commit))
+                for offset in range(copy.first, end):
+                    ranked.setdefault(offset, []).append(copy)
+        return {offset: min(own, key=lambda copy: copy.is_damaged) for offset, own in sorted(ranked.items())}
 
     def records(self, place, start, end, as_of, newest=False):
         copies = self.offsets(place, as_of, newest).items()
@@ -130,6 +157,10 @@ async def draw_history(draw: random.Random, commits: int) -> tuple[ArchiveBuilde
         elif chance < 0.2 and used_keys:
             old: KeyId = draw.choice(sorted(used_keys))
             used_keys = used_keys - {old} | {await archive.replace_key(old)}
+    damaged = draw.sample(model.copies, draw.choice((0, 30)))  # as if their packs were put back after a verification
+    for copy in damaged:
+        copy.is_damaged = True
+    await archive.catalog.record_damage(DamagedCopy(c.place, c.first, c.end, c.base, c.commit, c.commit) for c in damaged)
     await archive.catalog.refresh()
     for name in list(archive.bucket.objects):
         expired = name.startswith("commits/") and int(name[-20:]) < archive.catalog.first_commit
@@ -193,13 +224,18 @@ async def test_the_catalog_answers_as_a_list_of_all_chunks_would(seed, monkeypat
     assert [finding for finding in findings if "at the newest restore point" not in finding.message] == []
     reader = IndependentReader({name: archive.bucket.read(name) for name in archive.bucket.objects}, bytes([1]) * 32)
     for place in archive.log:
-        assert reader.read(*place, restore=seed % 2) == model.records(place, 0, MAX_OFFSET, 90, newest=seed % 2)
+        assert reader.read(*place) == model.records(place, 0, MAX_OFFSET, 90)
+    commit = draw.choice([commit for commit in model.commits[model.expiry.first_commit - 1 :] if commit.point][:9])
+    for topic in commit.point.topics:
+        for number, span in enumerate(zip(topic.starts, topic.ends, strict=True)):
+            expected = model.records(PartitionId(topic.topic_id, number), *span, commit.number, newest=True)
+            assert reader.read(topic.topic_id, number, restore=True, commit=commit.number) == expected
     if seed % 3 == 0:
         for name in [name for name in archive.bucket.objects if name.startswith("summaries/")]:
             archive.bucket.lose(name)
     repository = await archive.reopen()
     assert repository.catalog.amendments == archive.catalog.amendments
-    for as_of in (draw.randint(1, 90), draw.randint(45, 90), 90):
+    for as_of in (draw.randint(1, 90), commit.number, draw.randint(45, 90), 90):
         await compare(repository, model, draw, as_of)
     for time_ms in (draw.choice(model.commits).time_ms + draw.choice((-1, 0, 1)) for _ in range(5)):
         points = [c for c in model.commits[model.expiry.first_commit - 1 :] if c.point and c.point.time_ms <= time_ms]

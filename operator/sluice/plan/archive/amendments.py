@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from sluice.plan.archive.commits import KeyId, PartitionId
+from sluice.plan.archive.commits import DamagedCopy, KeyId, PartitionId
 
 
 @dataclass(frozen=True)
@@ -49,11 +49,20 @@ class ArchiveExpiry:
     """Commits before ``first_commit`` have expired. The topic ids in ``kept`` begin at an earlier commit.
 
     ``keep`` is the Archive's, so that one that is applied anew can't shorten it without consent.
+    ``for_points`` are those in ``kept`` that stay only because unexpired restore points need their records.
+    ``damaged`` is what the last verification couldn't read. It is here since 0.3.0 refuses other kinds of amendments.
     """
 
     first_commit: int
     kept: Mapping[str, int] = field(default_factory=dict)
     keep: str = ""
+    for_points: frozenset[str] = frozenset()
+    damaged: tuple[DamagedCopy, ...] = ()
+
+    @property
+    def delayed(self) -> frozenset[str]:
+        """The topic ids whose expiry is overdue, as under a hold."""
+        return frozenset(self.kept.keys() - self.for_points)
 
     def first_commit_of(self, topic_id: str) -> int:
         """The first commit whose chunks of a topic count."""

@@ -81,6 +81,17 @@ class Gap(NamedTuple):
     cause: GapCause
 
 
+class DamagedCopy(NamedTuple):
+    """Chunks that a verification couldn't read: a partition's offsets ``[first, end)`` in a range of commits."""
+
+    place: PartitionId
+    first: int
+    end: int
+    base: bool
+    first_commit: int
+    last_commit: int
+
+
 class ArchivePosition(NamedTuple):
     """The ``offset`` up to which a partition is archived, and the leader ``epoch`` of the offset before.
 
@@ -144,6 +155,7 @@ class ArchiveCommit:
         base_ms: when the last round of bases began.
         point_commit: the number of the newest commit with a restore point, this one included; 0 if there is none.
         stuck: for partitions that don't advance to their high watermark, the reason.
+        compacted: the ``delete.retention.ms`` of each topic id in ``names`` that the writer has ever seen compacted.
         digest: SHA-256 of its own stored bytes. It isn't stored, but set when the commit is written or read.
     """
 
@@ -161,6 +173,7 @@ class ArchiveCommit:
     point: RestorePoint | None = None
     point_commit: int = 0
     stuck: Mapping[PartitionId, str] = field(default_factory=dict)
+    compacted: Mapping[str, int] = field(default_factory=dict)
     digest: str = ""
 
 

@@ -7,11 +7,12 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from sluice.manifests.names import PROBE_TOPIC, RECORD_TOPIC
-from sluice.plan.archive.commits import ArchivePosition, KeyId
+from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId
 from sluice.plan.kafka_types import AclBinding, TopicDescription
 
 BASE_SHARE: Final = 0.45
 """The interval of bases as a share of ``keep``. A record is copied again within two rounds, so before it expires."""
+DEFAULT_DELETE_RETENTION_MS: Final = 86_400_000
 WRITER_NOTICE: Final = timedelta(minutes=10)
 """Time in which a writer hears of an erased key or a replaced one, and commits what it has sealed."""
 _MARKERS: Final = ("Login:", "LastRevocation:", "RevokedPassword:", "Token:", "TokensBefore:")
@@ -90,6 +91,16 @@ def restart_base(position: ArchivePosition) -> ArchivePosition:
 def may_miss_tombstones(position: ArchivePosition, now_ms: int, delete_retention_ms: int) -> bool:
     """Whether Kafka may have removed a tombstone from ``position`` on. It keeps each for ``delete.retention.ms``."""
     return now_ms - position.caught_up_ms > delete_retention_ms
+
+
+def find_compacted_topics(commit: ArchiveCommit) -> dict[str, int]:
+    """The ``delete.retention.ms`` of each topic id that a commit, or its point's settings, show to be compacted."""
+    by_settings = {
+        topic.topic_id: int(topic.config.get("delete.retention.ms") or DEFAULT_DELETE_RETENTION_MS)
+        for topic in (commit.point.topics if commit.point else ())
+        if "compact" in topic.config.get("cleanup.policy", "")
+    }
+    return {**by_settings, **commit.compacted}
 
 
 def move_back(position: ArchivePosition, offset: int, epoch: int) -> ArchivePosition:

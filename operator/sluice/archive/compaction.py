@@ -1,0 +1,88 @@
+"""The archived topics that Kafka has compacted, and the offsets at which a replay may therefore miss tombstones."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from sluice.archive.copies import MAX_OFFSET
+from sluice.archive.summaries import ArchivedTopic, ChunkRun
+from sluice.plan.archive.commits import Gap, GapCause, PartitionId
+from sluice.plan.archive.following import find_compacted_topics
+
+if TYPE_CHECKING:
+    from sluice.archive.catalog import Catalog
+
+_KEPT_COMMITS: Final = 32
+
+
+class _CommitFacts(NamedTuple):
+    time_ms: int
+    point_commit: int
+    compacted: Mapping[str, int]
+
+
+class CompactionHistory:
+    """Answers from a few commits of a catalog, and remembers these. Methods raise `ArchiveError`."""
+
+    def __init__(self, catalog: Catalog) -> None:
+        self._catalog = catalog
+        self._facts: OrderedDict[int, _CommitFacts] = OrderedDict()
+        self._first_point = (0, 0)
+        """A commit, and the next one with a restore point."""
+
+    async def find_delete_retention(self, topic: ArchivedTopic) -> int | None:
+        """The ``delete.retention.ms`` of a topic that has ever been compacted; None for another."""
+        last = await self._read(topic.last_commit)
+        if topic.topic_id in last.compacted:
+            return last.compacted[topic.topic_id]
+        # Writers of 0.3.0 recorded compaction only in the settings of restore points.
+        if self._first_point[0] != topic.first_commit and (point := await self._catalog.find_next_point(topic.first_commit)):
+            self._first_point = topic.first_commit, point.number
+        for number in (last.point_commit, self._first_point[1]):
+            if number >= topic.first_commit and topic.topic_id in (compacted := (await self._read(number)).compacted):
+                return compacted[topic.topic_id]
+        return None
+
+    async def find_missed_tombstones(self, topic: ArchivedTopic) -> list[Gap]:
+        """The offsets that a replay reads from a copy so much later than lower ones, that tombstones may be gone."""
+        places = [PartitionId(topic.topic_id, number) for number in range(topic.partitions)]
+        gaps = []
+        for place, copies in (await self._catalog.list_copies(places)).items():
+            earliest = MAX_OFFSET
+            for part in copies.choose_for_replay(0, MAX_OFFSET):
+                earliest = min(earliest, part.first_commit)
+                is_second_copy = part.base or any(_precedes(run, part) for run in copies.runs)
+                read_in = part.last_commit if part.base else part.first_commit
+                if is_second_copy and earliest < read_in and part.records < part.end - part.first:
+                    if (retention := await self.find_delete_retention(topic)) is None:
+                        return []
+                    if (await self._read(read_in)).time_ms - (await self._read(earliest)).time_ms > retention:
+                        gaps.append(Gap(place, part.first, part.end, GapCause.COMPACTED))
+        return gaps
+
+    async def find_stale_ends(self, topic: ArchivedTopic, now_ms: int) -> list[Gap]:
+        """The offsets behind the archive's ends, where the writer is so far behind that Kafka may remove tombstones."""
+        if (retention := await self.find_delete_retention(topic)) is None:
+            return []
+        positions = (await self._catalog.read_commit(topic.last_commit)).positions
+        return [
+            Gap(place, position.offset, MAX_OFFSET, GapCause.COMPACTED)
+            for place, position in positions.items()
+            if place.topic_id == topic.topic_id and now_ms - position.caught_up_ms > retention
+        ]
+
+    async def _read(self, number: int) -> _CommitFacts:
+        if (facts := self._facts.pop(number, None)) is None:
+            commit = await self._catalog.read_commit(number)
+            facts = _CommitFacts(commit.time_ms, commit.point_commit, find_compacted_topics(commit))
+        self._facts[number] = facts
+        if len(self._facts) > _KEPT_COMMITS:
+            self._facts.popitem(last=False)
+        return facts
+
+
+def _precedes(run: ChunkRun, part: ChunkRun) -> bool:
+    """Whether a first copy comes after another one of its offsets, as in a topic that was selected again."""
+    return run.last_commit < part.first_commit and run.first < part.end and part.first < run.end
