@@ -191,11 +191,17 @@ class Catalog:
         before, or the range's start. A lowered one has no ``epoch``. `extents` tells the offsets that are passed over.
         """
         walk = ChunkWalk(self.tree, self.replace_chunks, await self.choose_copies(ranges, as_of, newest_copy))
-        async with aclosing(walk.by_commit()) as commits:
-            async for found in commits:
-                for chunk in found:
-                    if isinstance(chunk, Chunk):
-                        yield chunk
+        async with aclosing(_flatten(walk)) as chunks:
+            async for chunk in chunks:
+                yield chunk
+
+    async def earliest_chunks(self, ranges: OffsetRanges) -> AsyncGenerator[Chunk]:
+        """As `chunks`, but with each record that any replay or restore can get, also if a later base lacks it."""
+        copies = await self.list_copies(ranges)
+        runs = {place: runs for place, its in copies.items() if (runs := its.choose_for_search(*ranges[place]))}
+        async with aclosing(_flatten(ChunkWalk(self.tree, self.replace_chunks, runs))) as chunks:
+            async for chunk in chunks:
+                yield chunk
 
     async def walk_for_restore(self, ranges: OffsetRanges, commit: int) -> ChunkWalk:
         """The chunks that a restore of this commit's point reads, as in `chunks`. The walk goes on after damage."""
@@ -391,6 +397,14 @@ class Catalog:
                 if not chosen:
                     break
         return found
+
+
+async def _flatten(walk: ChunkWalk) -> AsyncGenerator[Chunk]:
+    async with aclosing(walk.by_commit()) as commits:
+        async for found in commits:
+            for chunk in found:
+                if isinstance(chunk, Chunk):
+                    yield chunk
 
 
 def _add_damage(expiry: ArchiveExpiry, damaged: Iterable[DamagedCopy]) -> ArchiveExpiry:

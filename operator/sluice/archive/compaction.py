@@ -38,7 +38,9 @@ class CompactionHistory:
         if topic.topic_id in last.compacted:
             return last.compacted[topic.topic_id]
         # Writers of 0.3.0 recorded compaction only in the settings of restore points.
-        if self._first_point[0] != topic.first_commit and (point := await self._catalog.find_next_point(topic.first_commit)):
+        if self._first_point[0] != topic.first_commit and (
+            point := await self._catalog.find_next_point(topic.first_commit)
+        ):
             self._first_point = topic.first_commit, point.number
         for number in (last.point_commit, self._first_point[1]):
             if number >= topic.first_commit and topic.topic_id in (compacted := (await self._read(number)).compacted):

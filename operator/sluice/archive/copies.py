@@ -9,7 +9,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
 from sluice.archive.summaries import ChunkRun
@@ -57,6 +57,11 @@ class PartitionCopies:
         sound, damaged = self.split_damaged(runs)
         return _overlay(runs, [*sound, *damaged], start, end)
 
+    def choose_for_search(self, start: int, end: int) -> list[ChunkRun]:
+        """The parts of runs that have every record that any copy has, in ascending order: the earliest."""
+        sound, damaged = self.split_damaged(self.runs)
+        return _overlay(self.runs, [*sound, *damaged], start, end)
+
     def list_sound(self) -> list[OffsetRange]:
         """The offsets of all copies that aren't known to be damaged. The ranges may overlap."""
         return list_ranges(self.split_damaged([*self.runs, *self.later])[0])
@@ -71,7 +76,9 @@ class PartitionCopies:
             lost = [
                 (copy.first, copy.end)
                 for copy in self.damaged
-                if copy.base == run.base and copy.first_commit <= run.last_commit and run.first_commit <= copy.last_commit
+                if copy.base == run.base
+                and copy.first_commit <= run.last_commit
+                and run.first_commit <= copy.last_commit
             ]
             sound += (RunPart(*span, age) for span in subtract_ranges(whole, lost))
             damaged += (RunPart(*span, age) for span in intersect_ranges(whole, lost))
@@ -86,7 +93,7 @@ def list_ranges(parts: Iterable[ChunkRun | RunPart]) -> list[OffsetRange]:
 def _number_passes(runs: Sequence[ChunkRun]) -> dict[int, int]:
     """By index of each base, the number of the writer's pass over the partition. An unclean election splits a pass."""
     ages = [age for age, run in enumerate(runs) if run.base]
-    begins = (int(runs[before].end != runs[age].first) for before, age in zip(ages, ages[1:], strict=False))
+    begins = (int(runs[before].end != runs[age].first) for before, age in pairwise(ages))
     return dict(zip(ages, accumulate(begins, initial=0), strict=True))
 
 

@@ -83,7 +83,8 @@ def _assess_partition(copies: PartitionCopies, in_kafka: OffsetRange, cut: int) 
         span
         for copy in copies.damaged
         for span in subtract_ranges(
-            [(max(copy.first, cut), copy.end)], list_ranges(replace(copies, damaged=[copy]).split_damaged(copies.runs)[1])
+            [(max(copy.first, cut), copy.end)],
+            list_ranges(replace(copies, damaged=[copy]).split_damaged(copies.runs)[1]),
         )
     ]
     return PartitionDamage(

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from sluice.archive.catalog import Catalog
 from sluice.archive.copies import PartitionCopies, list_ranges
 from sluice.archive.damage import assess_damage
+from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, TopicAtPoint
 from sluice.plan.archive.offset_ranges import OffsetRange, subtract_ranges
 
@@ -74,7 +75,7 @@ async def assess_points(catalog: Catalog) -> PointSpans:
         return PointSpans()
     # By partition, the first offset that a point needs to have in order to be whole, or to be exact.
     whole_from, exact_from, exact_commit = dict[PartitionId, int](), dict[PartitionId, int](), oldest.number
-    for topic in oldest.point.topics:
+    async for topic in iterate_cooperatively(oldest.point.topics):
         found = await assess_topic(catalog, oldest.number, topic)
         whole_from |= {PartitionId(topic.topic_id, number): holes[-1][1] for number, holes in found.missing.items()}
         exact_commit = exact_commit if found.is_exact else max(exact_commit, found.last_commit)

@@ -160,7 +160,9 @@ async def draw_history(draw: random.Random, commits: int) -> tuple[ArchiveBuilde
     damaged = draw.sample(model.copies, draw.choice((0, 30)))  # as if their packs were put back after a verification
     for copy in damaged:
         copy.is_damaged = True
-    await archive.catalog.record_damage(DamagedCopy(c.place, c.first, c.end, c.base, c.commit, c.commit) for c in damaged)
+    await archive.catalog.record_damage(
+        DamagedCopy(c.place, c.first, c.end, c.base, c.commit, c.commit) for c in damaged
+    )
     await archive.catalog.refresh()
     for name in list(archive.bucket.objects):
         expired = name.startswith("commits/") and int(name[-20:]) < archive.catalog.first_commit

@@ -15,6 +15,7 @@ from rich.table import Table
 
 from sluice.api.duration import milliseconds
 from sluice.archive.catalog import MAX_OFFSET, OffsetRanges, PartitionExtent
+from sluice.archive.points import assess_points
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.summaries import ArchivedTopic
 from sluice.browse.reading import build_record
@@ -123,6 +124,7 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
             oldest = _write_time((await catalog.read_commit(first)).time_ms)
             code = print_note(f"the restore points before {oldest} have expired", INCOMPLETE)
         first = max(first, before.number if before else 0)
+    spans = await assess_points(catalog)
     async with aclosing(catalog.commits(first, catalog.head.point_commit if catalog.head else 0)) as commits:
         async for commit in commits:
             if (point := commit.point) is None or (start.time_ms is not None and point.time_ms < start.time_ms):
@@ -133,7 +135,10 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
             facts = {"commit": commit.number, "timeline": commit.timeline, "kafkaId": commit.kafka_id}
             facts |= {"topics": len(point.topics), "groups": len(point.groups)}
             text = " ".join([at, *(f"{name}={value}" for name, value in facts.items())])
-            print(format_entry({"time": at, **facts}, output) if output else text)
+            is_whole, is_exact = (since is not None and since <= point.time_ms for since in spans[1:])
+            text += "" if is_exact else " (not exact for compacted topics)" if is_whole else " (may lack records)"
+            entry = {"time": at, **facts, "whole": is_whole, "exact": is_exact}
+            print(format_entry(entry, output) if output else text)
     return code if listed else print_note("the archive has no restore point in this range", code)
 
 
@@ -169,7 +174,7 @@ async def _print_topic(
         for bound in (start, end)
     ]
     earlier = {} if start.time_ms is None else await catalog.last_offsets(whole, start.time_ms)
-    ranges, lacks = {}, list[str]()
+    ranges, lacks, missed = {}, list[str](), await catalog.compaction.find_missed_tombstones(topic)
     for place in whole:
         extent, where = extents[place.partition], f"{topic.name}-{place.partition}"
         stop = ends.get(place, extent.end) if end.offset is None else end.offset
@@ -185,6 +190,12 @@ async def _print_topic(
             checked = 0 if stop <= first and end != ReadBound() else checked
         ranges[place] = first, stop
         lacks += [f"{where}: {lack}" for lack in _describe_lacks(extent, checked, stop)]
+        lacks += [
+            f"{where}: offsets {max(first, gap.first)} to {min(stop, gap.end) - 1} come from a second copy, and"
+            " Kafka may have removed tombstones from them before it was made"
+            for gap in missed
+            if gap.place == place and max(first, gap.first) < min(stop, gap.end)
+        ]
     if (latest := max(start.time_ms or 0, end.time_ms or 0)) > topic.last_ms:
         lacks.append(f"{topic.name} is archived until {_write_time(topic.last_ms)}, not until {_write_time(latest)}")
     for lack in lacks:

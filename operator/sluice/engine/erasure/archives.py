@@ -254,7 +254,7 @@ class ErasureArchives:
                 KeySearch(span, extent.start, extent.end, self.context.clock(), any_id=any_id),
             )
         ranges = {PartitionId(topic_id, span.partition): (s.position, s.end) for span, s in known.items() if not s.done}
-        async with aclosing(repository.catalog.chunks(ranges)) as chunks:
+        async with aclosing(repository.catalog.earliest_chunks(ranges)) as chunks:
             async for chunk in chunks:
                 search = known[ReplicaSpan(chunk.place.partition)]
                 try:

@@ -85,6 +85,9 @@ async def find_archived_source(context: Context, kafkas: ReplayClusters, job: Re
     each = {other: await catalog.extents(other) for other in known}
     extents = {TopicPartition(name, number): extent for number, extent in each[topic_id].items()}
     gaps, behind = _list_gaps(topic_id, extents, starts)
+    gaps += await catalog.compaction.find_missed_tombstones(known[topic_id])
+    if starts:
+        gaps += await catalog.compaction.find_stale_ends(known[topic_id], context.archives.read_clock_ms())
     restores = await _list_restores(catalog) if len(known) > 1 else {}
     incarnations = {
         id_: Incarnation(id_, {n: (e.min_ms, e.max_ms) for n, e in its.items() if e.max_ms >= 0}, restores.get(id_))

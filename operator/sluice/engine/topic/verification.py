@@ -162,7 +162,7 @@ class TopicPass:
             }
             positions = {place: start for place, (start, _) in ranges.items()}
             done, total = 0, sum(end - start for start, end in ranges.values())
-            async with aclosing(repository.catalog.chunks(ranges)) as chunks:
+            async with aclosing(repository.catalog.earliest_chunks(ranges)) as chunks:
                 async for chunk in chunks:
                     self._check_wanted()
                     data, start = await repository.read_chunk(chunk), positions[chunk.place]

@@ -58,7 +58,7 @@ class Repair(NamedTuple):
 
 
 def list_repairs(damage: Mapping[PartitionId, PartitionDamage]) -> dict[PartitionId, tuple[Repair, ...]]:
-    """The requests for the writer. If there are too many, each partition's lowest come first: Kafka deletes these next."""
+    """The requests for the writer. Of too many, each partition's lowest come first, as Kafka deletes these next."""
     each = ([(place, Repair(*span, its.last_commit)) for span in its.wanted] for place, its in sorted(damage.items()))
     repairs: dict[PartitionId, tuple[Repair, ...]] = {}
     for place, repair in list(filter(None, chain.from_iterable(zip_longest(*each))))[:_MOST_REPAIRS]:
@@ -100,7 +100,7 @@ def describe_repairs(damage: Mapping[PartitionId, PartitionDamage], names: Mappi
         sentences.append(
             f"Kafka still has {wanted}, which the writer copies again"
             if writes
-            else f"Kafka may still have {wanted}: verify the Archive that writes this bucket, so that it copies them again"
+            else f"Kafka may still have {wanted}: to have them copied again, verify the Archive that has a writer"
         )
     if repaired := describe({place: its.repaired for place, its in damage.items()}):
         sentences.append(f"Replays and restores read {repaired} from another copy, which is sound")

@@ -140,8 +140,8 @@ def list_archive_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput,
         messages.append(f"{ARCHIVE_LACKS} {_describe_gaps(missing)}: they are skipped, and counted in progress.expired")
     if compacted := _cut_gaps(archived.gaps, ranges, GapCause.COMPACTED):
         messages.append(
-            f"Kafka may have removed tombstones from {_describe_gaps(compacted)} before they were archived, so deleted"
-            " keys may come back in the target"
+            f"Kafka may have removed tombstones from {_describe_gaps(compacted)} before the archive got the copy that"
+            " the replay reads, so deleted keys may come back in the target"
         )
     if others := _find_reached(asked, archived):
         messages.append(
