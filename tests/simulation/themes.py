@@ -2,6 +2,7 @@
 
 from tests.simulation.subjects import archives
 from tests.simulation.subjects.access import ACCESS
+from tests.simulation.subjects.ages import AGES, DAYS
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.consumed_records import ConsumedRecords
 from tests.simulation.subjects.consumers import Consumers
@@ -75,6 +76,7 @@ THEMES = {
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": ARCHIVING,
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
+    "ages": AGES,
     "recoveries": (ExternalCluster, ReplayWorkers, *RECOVERIES),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
     "formats": (ExternalCluster, ReplayWorkers, *FORMATS),
@@ -85,6 +87,7 @@ THEMES = {
 }
 LENGTHS = {
     "access": 3,
+    "ages": DAYS,
     "policies": 4,
     "recoveries": 5,
     "endpoints": 2,
@@ -99,7 +102,7 @@ LENGTHS = {
     "production": 8,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
-_SHARES = {"shared": 7, "archives": 1, "disasters": 1, "keys": 1, "production": 0}
+_SHARES = {"shared": 7, "archives": 1, "disasters": 1, "keys": 1, "production": 0, "ages": 0}
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
 The theme ``production`` has a benchmark and seeds of its own.

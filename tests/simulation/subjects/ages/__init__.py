@@ -1,0 +1,43 @@
+"""An archive with ``keep: 3d`` that is compared with Kafka on each day of three times ``keep``.
+
+=================  ============================================================================================
+``days.py``        the only act: a day, with its traffic, a fault, a chore and a rehearsal
+``traffic.py``     the topics and their producers, and the model of what Kafka had
+``archive.py``     the Archive and its bucket, and the commands with which a user reads it
+``points.py``      each day: every restore point that ``archive read --points`` lists
+``replays.py``     each day: every topic by ``archive read``. On drawn days: a ReplayJob
+``restores.py``    on drawn days: a restore by the operator and its workers, onto disks that fill up
+``erasures.py``    Erasures and holds, and what they cost in the bucket
+``backups.py``     nightly backups of Vault
+``losses.py``      lost objects, and verifications
+``clocks.py``      wrong clocks of the writer and the operator
+=================  ============================================================================================
+"""
+
+from tests.simulation.subjects.ages.archive import AgedArchive
+from tests.simulation.subjects.ages.backups import VaultBackups
+from tests.simulation.subjects.ages.clocks import KnownPods, WrongClocks
+from tests.simulation.subjects.ages.days import DAYS, Days
+from tests.simulation.subjects.ages.erasures import NightlyErasures
+from tests.simulation.subjects.ages.losses import LostObjects
+from tests.simulation.subjects.ages.points import OfferedPoints
+from tests.simulation.subjects.ages.replays import AgedReplays
+from tests.simulation.subjects.ages.restores import AgedRestores
+from tests.simulation.subjects.ages.traffic import AgedTraffic, OneBroker
+
+AGES = (
+    OneBroker,
+    KnownPods,
+    AgedTraffic,
+    WrongClocks,
+    AgedArchive,
+    VaultBackups,
+    NightlyErasures,
+    LostObjects,
+    OfferedPoints,
+    AgedReplays,
+    AgedRestores,
+    Days,
+)
+
+__all__ = ["AGES", "DAYS"]

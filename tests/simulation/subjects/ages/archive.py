@@ -1,0 +1,152 @@
+"""The Archive and its bucket, and the ways in which a user with the root key reads it."""
+
+import asyncio
+import base64
+import hashlib
+import json
+import os
+import random
+import tempfile
+from contextlib import ExitStack
+from unittest.mock import patch
+
+from sluice.archive import access, cloud_store
+from sluice.archive.repository import ArchiveRepository
+from sluice.archive.root_keys import SecretRootKey
+from sluice.cli.archive import bucket as cli_bucket
+from tests.simulation import processes
+from tests.simulation.bucket import MemoryBucket, MemoryVault
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.ages.clocks import POD_COMMAND
+from tests.simulation.subjects.ages.traffic import DAY
+from tests.simulation.subjects.archives.decoding import decode_once
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.cluster import CLUSTER
+
+KEEP = 3 * DAY
+_VAULT = "https://vault.example:8200"
+_PAGE_SIZE = 50
+"""A real page has 1,000 names, and a real day 8,640 commits."""
+_GROWING_FOLDERS = ("commits/", "packs/", "summaries/", "listings/")
+
+
+class AgedArchive(Subject):
+    """The seed chooses the kind of root key and the lock.
+
+    Attributes:
+        repository: the archive, opened anew for each day's comparison.
+        created: when each object was created, by the true clock. Jobs have created those in ``rewritten``.
+        before_request: further coroutine functions that get each request's action and name, and may wait.
+    """
+
+    name = "archive"
+
+    def prepare(self):
+        simulation = self.simulation
+        chance = random.Random(f"archive {simulation.seed}")  # noqa: S311 - it has to be repeatable
+        self.uses_vault, self.is_locked = chance.random() < 0.5, chance.random() < 0.3
+        self._root_key, self.vault = chance.randbytes(32), MemoryVault()
+        self.created, self.rewritten, self.before_request = {}, set(), []
+        self.bucket = MemoryBucket(
+            self.is_locked or chance.random() < 0.5,
+            clock=lambda: int(simulation.now * 1000),
+            page_size=_PAGE_SIZE,
+            before=self._receive,
+            after_write=self._note_write,
+        )
+        simulation.workers.controller.signed_reader = self.bucket.open_signed_reader()
+        simulation.keep(decode_once())
+        simulation.keep(patch.object(cloud_store, "open_cloud_store", self._open_store))
+        for module in (access, cli_bucket):
+            simulation.keep(patch.object(module, "VaultRootKey", lambda _: self.vault))
+        login = {"AWS_ACCESS_KEY_ID": "user", "AWS_SECRET_ACCESS_KEY": "user", "VAULT_TOKEN": "user"}
+        simulation.keep(patch.dict(os.environ, login))
+        simulation.keep(files := ExitStack())
+        self._key_file = files.enter_context(tempfile.NamedTemporaryFile(buffering=0))  # noqa: SIM115
+        self._key_file.write(self._root_key.hex().encode())
+
+    def begin(self):
+        simulation = self.simulation
+        for name in ("pods", "operator"):
+            self.put_secret(name, {"AWS_ACCESS_KEY_ID": name.encode(), "AWS_SECRET_ACCESS_KEY": b"a password"})
+        if self.uses_vault:
+            self.put_secret("root", {"token": b"a token"})
+            encryption = {"vault": {"address": _VAULT, "secretName": "root"}}
+        else:
+            self.put_secret("root", {"key": self._root_key.hex().encode()})
+            encryption = {"secretName": "root", "confirmedCopy": hashlib.sha256(self._root_key).hexdigest()[:16]}
+        spec = {
+            "clusterRef": {"name": CLUSTER.name},
+            "topics": {"names": list(simulation.traffic.names)},
+            "storage": {"url": self.bucket.url, "secretName": "pods", "operatorSecretName": "operator"},
+            "encryption": encryption,
+            "keep": f"{KEEP // DAY}d",
+        }
+        simulation.apply(*ARCHIVE, spec | ({"lock": "Compliance"} if self.is_locked else {}))
+        simulation.wait(12)
+        simulation.expect_ready(ARCHIVE)
+        self.open_anew()
+
+    def put_secret(self, name, values, **fields):
+        data = {key: base64.b64encode(value).decode() for key, value in values.items()}
+        metadata = {"namespace": ARCHIVE.namespace, "name": name}
+        self.simulation.kubernetes.put({"kind": "Secret", "metadata": metadata, "data": data, **fields})
+
+    def read(self, *flags):
+        """Run ``sluice archive read``; returns its result, and the entries that it has printed."""
+        root_key = ("--vault", _VAULT) if self.uses_vault else ("--root-key", self._key_file.name)
+        result = self.simulation.command("archive", "read", self.bucket.url, *root_key, "--json", *flags)
+        self.simulation.notices.pop()  # a story's log would have little else
+        return result, [json.loads(line) for line in result.stdout.splitlines()]
+
+    async def open(self, vault=None):
+        """The archive as a process finds it that has only the bucket and the root key."""
+        secret = SecretRootKey({"key": self._root_key.hex().encode()})
+        return await ArchiveRepository.open(self.bucket.open(), (vault or self.vault) if self.uses_vault else secret)
+
+    def open_anew(self):
+        self.repository = self.simulation.run(self.open())
+
+    def find_newest_point(self):
+        catalog = self.repository.catalog
+        if f"commits/{catalog.head.number + 1:020}" in self.created:
+            self.simulation.run(catalog.refresh())
+        return self.simulation.run(catalog.find_point()).point
+
+    def wait_until(self, is_done, seconds, step=1):
+        """Whether something comes true within so many seconds."""
+        end = self.simulation.now + seconds
+        while not is_done():
+            if self.simulation.now >= end:
+                return False
+            self.simulation.wait(step)
+        return True
+
+    def check(self):
+        bucket = self.bucket
+        for folder, limit, names in bucket.listings:
+            if limit is None and folder.startswith(_GROWING_FOLDERS) and names > _PAGE_SIZE:
+                self.simulation.violate("folders that grow are listed a page at a time", f"{names} names of {folder}")
+        bucket.listings.clear()
+        bucket.requests.clear()
+
+    def expects(self, write):
+        """The status follows the commits, and the writer gets new keys and credentials."""
+        return getattr(write, "key", ("",))[0] == "Archive" or "archive" in str(write)
+
+    def _open_store(self, address, lock, _):
+        return self.bucket.open(lock, may_delete=address.credentials["AWS_ACCESS_KEY_ID"] == "operator")
+
+    async def _receive(self, action, name):
+        processes.end_if_killed()
+        for hook in self.before_request:
+            await hook(action, name)
+        if action == "create":
+            await asyncio.sleep(0.002)
+
+    def _note_write(self, action, name):
+        if action == "create":
+            self.created[name] = self.simulation.now
+            if "archive-maintenance" in POD_COMMAND.get():
+                self.rewritten.add(name)
+        processes.count_write()

@@ -1,0 +1,158 @@
+"""A day in the life of the archive. Three times a day records arrive and Sluice runs; in between the clock jumps."""
+
+import random
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.ages.archive import KEEP
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR, LEDGER, ORDERS
+from tests.simulation.subjects.archives.storage import ARCHIVE
+
+DAYS = 3 * KEEP // DAY
+_HOURS = ((8, 8, 8), (8, 8, 8), (4, 12, 8), (11, 5, 8))
+_LONGER = 20
+"""Seconds that each jump adds, so that what is daily is due on each day."""
+_POINT_SECONDS = 120
+"""The manual: an Archive is ready with a restore point of the last two minutes."""
+_FAULTS = (
+    *[None] * 12,
+    "long transaction",
+    "writer's clock ahead",
+    "writer's clock behind",
+    "operator's clock ahead",
+    "lost pack",
+    "lost summary",
+    "outage",
+    "new operator",
+    "new writer",
+)
+_CHORES = (*[None] * 8, "hold", "hold", "verification", "slow verification", "rotation")
+_REHEARSALS = (*[None] * 10, "replay", "replay", "restore", "restore", "restore onto a small disk")
+
+
+def _list_erased_topics(days):
+    return days.erased_topics
+
+
+def _list_rehearsals(days):
+    """They cost as much as two days, so they wait until something has expired."""
+    return _REHEARSALS if days.count > KEEP // DAY else (None,)
+
+
+class Days(Subject):
+    """The seed chooses whether a customer is erased never, on some nights, or on all."""
+
+    name = "days"
+
+    def prepare(self):
+        chance = random.Random(f"days {self.simulation.seed}")  # noqa: S311 - it has to be repeatable
+        self.erased_topics = chance.choice(
+            ((None,), (None,), (None, None, None, None, LEDGER, ORDERS, CUSTOMERS), (LEDGER,), (CUSTOMERS,))
+        )
+        self.count = 0
+
+    def begin(self):
+        self._await_point()
+
+    @action(
+        always=True,
+        traffic=range(1000),
+        erase=_list_erased_topics,
+        fault=_FAULTS,
+        chore=_CHORES,
+        rehearsal=_list_rehearsals,
+    )
+    def live(self, traffic, erase=None, fault=None, chore=None, rehearsal=None):
+        """``traffic`` seeds the records, the hours, and the details of fault, chore and rehearsal."""
+        simulation, chance = self.simulation, random.Random(traffic)  # noqa: S311 - it has to be repeatable
+        self.count += 1
+        hours, fault_at, chore_at = chance.choice(_HOURS), chance.randrange(3), chance.randrange(3)
+        for number, jump in enumerate(hours):
+            self._jump(jump * HOUR + _LONGER)
+            simulation.traffic.produce(chance)
+            if fault == "outage" and number < 2:
+                continue  # neither operator nor writer runs, for longer than Kafka keeps a tombstone
+            self._await_point()
+            if number == fault_at:
+                self._cause(fault, chance)
+            if number == chore_at:
+                self._do(chore, chance)
+            if number == 0 and erase:
+                simulation.erasures.erase(simulation.traffic.choose_topic(erase))
+        if chore != "slow verification":
+            simulation.losses.let_verification_end()
+        simulation.archive.open_anew()
+        for subject in (simulation.backups, simulation.erasures, simulation.points, simulation.replays):
+            subject.compare()
+        if rehearsal == "replay":
+            simulation.replays.replay(chance.choice((*simulation.traffic.names, CUSTOMERS)))
+        elif rehearsal:
+            simulation.restores.rehearse(chance.choice((0, 0.3, 0.6, 1)), has_small_disk="small" in rehearsal)
+
+    def heal(self):
+        self.simulation.losses.let_verification_end()
+
+    def _jump(self, seconds):
+        simulation = self.simulation
+        if (simulation.now + seconds) // DAY > simulation.now // DAY:
+            simulation.backups.take()
+        simulation.loop.jump(seconds)
+        simulation.kafka.clean()
+
+    def _await_point(self, promise="the writer takes a restore point within two minutes"):
+        """Let the operator make a pass, and the writer commit a point that has all records."""
+        simulation, since = self.simulation, self.simulation.now
+        if simulation.archive.wait_until(lambda: self._find_point_time() >= since - 0.001, _POINT_SECONDS, 0.5):
+            simulation.traffic.note_archived()
+        else:
+            simulation.violate(promise, simulation.get_condition(ARCHIVE))
+
+    def _find_point_time(self):
+        """When the newest point was read from Kafka, or 0 if it lies in the future."""
+        time = self.simulation.archive.find_newest_point().time_ms / 1000
+        return time if time <= self.simulation.now else 0
+
+    def _cause(self, fault, chance):
+        simulation = self.simulation
+        match fault:
+            case "long transaction":
+                self._keep_transaction_open(chance)
+            case "writer's clock ahead" | "writer's clock behind" | "operator's clock ahead":
+                whose = fault.partition("'")[0]
+                errors = (10 * DAY,) if whose == "operator" else (HOUR, 3 * DAY, 30 * DAY)
+                simulation.traffic.produce(chance)
+                simulation.clocks.run_wrong(whose, chance.choice(errors) * (1 if "ahead" in fault else -1))
+                simulation.traffic.produce(chance)
+                self._await_point("the archive goes on as soon as a wrong clock is right again")
+            case "lost pack":
+                simulation.losses.lose_pack(chance)
+            case "lost summary":
+                simulation.losses.lose_summary(chance)
+            case "new operator":
+                simulation.start_operator()
+            case "new writer":
+                for pod in [name for name in simulation.workers.controller.containers if "verify" not in name]:
+                    simulation.workers.controller.kill(pod)
+
+    def _keep_transaction_open(self, chance):
+        simulation = self.simulation
+        simulation.traffic.begin_transaction()
+        for _ in range(2):
+            self._jump(150)
+            simulation.traffic.produce(chance)
+            self._await_point("a long transaction delays only its own partitions")
+        simulation.traffic.end_transaction(chance.choice(("commit", "commit", "abort")))
+        self._jump(150)
+        self._await_point()
+
+    def _do(self, chore, chance):
+        simulation = self.simulation
+        match chore:
+            case "hold":
+                simulation.erasures.hold_or_release(
+                    simulation.traffic.choose_topic(chance.choice((ORDERS, LEDGER, CUSTOMERS)))
+                )
+            case "verification" | "slow verification":
+                simulation.losses.verify(chance.choice((0, -1, -1)) if "slow" in chore else None)
+            case "rotation":
+                simulation.backups.rotate()
+                simulation.wait(1)

@@ -1,0 +1,100 @@
+"""Erasures of customers who leave, holds, and what they leave in the bucket."""
+
+import itertools
+from collections import defaultdict
+from datetime import datetime
+
+from sluice.api.objects import Key
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+
+_UNDER_WAY = (None, "Searching", "Compacting")
+
+
+class NightlyErasures(Subject):
+    """Each Erasure is of another key. It is deleted when the archive has destroyed its records.
+
+    Attributes:
+        requested: the topics and keys that an Erasure may have removed; no reader may get those in ``hidden``.
+        held: the name of the topic under a hold, or None. ``ever_held`` has those of earlier holds too.
+    """
+
+    name = "erasures"
+
+    def prepare(self):
+        self.requested, self.hidden, self.has_begun = set(), set(), False
+        self.held, self._hold, self.ever_held = None, None, set()
+        self._numbers, self._open = itertools.count(1), {}
+        self._commits_by_pack, self._replaced_since, self._last_held = {}, {}, 0.0
+
+    def erase(self, name):
+        """Erase a customer in one topic. The other topics keep the customer's records."""
+        simulation = self.simulation
+        key = Key("Erasure", CLUSTER.namespace, f"request-{next(self._numbers)}")
+        customer = simulation.traffic.retire_key()
+        simulation.archive.put_secret(key.name, {"key": customer}, type="sluice.dev/erasure-key")
+        spec = {"clusterRef": CLUSTER_REF, "topic": name, "secretName": key.name}
+        self.requested.add((name, customer))
+        simulation.apply(*key, spec | ({"allowEarlyCompaction": True} if name == CUSTOMERS else {}))
+        if not simulation.archive.wait_until(lambda: simulation.get_status(key).get("phase") not in _UNDER_WAY, 120, 2):
+            simulation.violate("an erasure ends", simulation.get_condition(key))
+        status = simulation.get_status(key)
+        if status.get("phase") in ("Refused", "KeyNotFound"):
+            self.requested.remove((name, customer))
+            if status["phase"] == "Refused" and self.held != name:
+                simulation.violate("a valid erasure isn't refused", simulation.get_condition(key))
+            self._delete(key)
+        else:
+            self.has_begun, self._open[key] = True, name
+            self.hidden.add((name, customer))
+
+    def hold_or_release(self, name):
+        simulation = self.simulation
+        if self._hold is not None:
+            simulation.annotate(self._hold, {"sluice.dev/release": "closed"})
+            simulation.wait(1)
+            self._delete(self._hold)
+            self.held = self._hold = None
+            return
+        self._hold = Key("RetentionHold", CLUSTER.namespace, f"case-{next(self._numbers)}")
+        simulation.apply(*self._hold, {"clusterRef": CLUSTER_REF, "topics": [name], "reason": "a case"})
+        simulation.archive.wait_until(lambda: simulation.is_ready(self._hold), 30)
+        simulation.expect_ready(self._hold)
+        self.held = name
+        self.ever_held.add(name)
+
+    def compare(self):
+        simulation = self.simulation
+        for key in list(self._open):
+            (part,) = simulation.get_status(key)["archives"]
+            date = part.get("unreadableFrom")
+            if part.get("destroyed"):
+                del self._open[key]
+                self._delete(key)
+            elif date and datetime.fromisoformat(date).timestamp() + DAY < simulation.now:
+                simulation.violate("erased records are unreadable by the date that the Erasure states", part)
+        self._last_held = simulation.now if self.held else self._last_held
+        if simulation.archive.rewritten and not simulation.archive.is_locked:
+            simulation.run(self._check_replaced_packs())
+
+    async def _check_replaced_packs(self):
+        """A pack that a Job wrote is replaced if readers no longer use it, though its commits haven't expired."""
+        simulation, archive = self.simulation, self.simulation.archive
+        catalog, used = archive.repository.catalog, defaultdict(set)
+        for topic in (topic for topic in await catalog.topics() if topic.name in simulation.traffic.names):
+            async for commit, chunk in catalog.stored_chunks(topic.topic_id):
+                used[chunk.pack.name].add((topic.topic_id, commit))
+        self._commits_by_pack |= used
+        unexpired = set().union(*used.values())
+        for name in sorted(
+            archive.rewritten & self._commits_by_pack.keys() & archive.bucket.objects.keys() - used.keys()
+        ):
+            if self._commits_by_pack[name] <= unexpired:
+                since = max(self._replaced_since.setdefault(name, simulation.now), self._last_held + DAY)
+                if simulation.now - since > DAY:
+                    simulation.violate("an Erasure leaves no second copy in the bucket", f"{name} is a day overdue")
+
+    def _delete(self, key):
+        self.simulation.delete(key)
+        del self.simulation.manifests[key]

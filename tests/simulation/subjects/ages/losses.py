@@ -1,0 +1,80 @@
+"""Objects that the bucket loses for good, and the verifications that look for them."""
+
+import asyncio
+import itertools
+from collections import defaultdict
+
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.ages.clocks import POD_COMMAND
+from tests.simulation.subjects.archives.storage import ARCHIVE
+
+
+class LostObjects(Subject):
+    """``names`` has the packs that are lost, and ``ranges`` their offsets by (topic, partition)."""
+
+    name = "losses"
+
+    def prepare(self):
+        self.names, self.ranges = set(), defaultdict(list)
+        self._has_lost_any, self._requests = False, itertools.count(1)
+        self._slow_pack, self._is_verifying, self._faster = None, False, asyncio.Event()
+        self.simulation.archive.before_request.append(self._delay_verification)
+
+    def lose_pack(self, chance):
+        """Lose one of the packs that have the users' records."""
+        packs = self.simulation.run(self._list_packs())
+        if names := sorted(packs.keys() - self.names):
+            name = chance.choice(names)
+            self.simulation.archive.bucket.lose(name)
+            self.names.add(name)
+            self._has_lost_any = True
+            for place, first, end in packs[name]:
+                self.ranges[place].append((first, end))
+
+    def lose_summary(self, chance):
+        bucket = self.simulation.archive.bucket
+        if names := [name for name in bucket.objects if name.startswith("summaries/")]:
+            bucket.lose(chance.choice(names))
+            self._has_lost_any = True
+
+    def verify(self, slow_at=None):
+        """A slow verification stands still at the ``slow_at`` pack (0 or -1) until `let_verification_end`."""
+        if self._is_verifying:
+            return
+        self._is_verifying, self._request = True, str(next(self._requests))
+        if slow_at is not None:
+            packs = self.simulation.run(self._list_packs())
+            self._slow_pack = sorted(packs, key=self.simulation.archive.created.get)[slow_at]
+        self._faster.clear()
+        self.simulation.annotate(ARCHIVE, {"sluice.dev/verify": self._request})
+        self.simulation.wait(2)
+        if slow_at is None:
+            self.let_verification_end()
+
+    def let_verification_end(self):
+        simulation = self.simulation
+        if not self._is_verifying:
+            return
+        self._slow_pack, self._is_verifying = None, False
+        self._faster.set()
+        if not simulation.archive.wait_until(self._has_result, 60):
+            simulation.violate("a verification ends", simulation.get_status(ARCHIVE).get("verification"))
+        verified = simulation.get_condition(ARCHIVE, "Verified")
+        if verified["status"] != "True" and not self._has_lost_any:
+            simulation.violate("an archive that nobody has damaged is sound", verified)
+
+    def _has_result(self):
+        run = self.simulation.get_status(ARCHIVE).get("verification") or {}
+        return run.get("request") == self._request and run.get("completionTime")
+
+    async def _delay_verification(self, _, name):
+        if name == self._slow_pack and "archive-maintenance" in POD_COMMAND.get():
+            await self._faster.wait()
+
+    async def _list_packs(self):
+        catalog, packs = (await self.simulation.archive.open()).catalog, defaultdict(list)
+        for topic in await catalog.topics():
+            if topic.name in self.simulation.traffic.names:
+                async for _, chunk in catalog.stored_chunks(topic.topic_id):
+                    packs[chunk.pack.name].append(((topic.name, chunk.place.partition), chunk.first, chunk.end))
+        return packs

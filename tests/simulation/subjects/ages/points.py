@@ -1,0 +1,151 @@
+"""Every restore point that ``archive read --points`` lists, compared with what Kafka had then.
+
+A point's records are read without the operator and the workers, but through the catalog that chooses their chunks.
+"""
+
+from datetime import datetime
+from typing import NamedTuple
+
+from sluice.archive.errors import ArchiveError, DamagedArchiveError
+from sluice.archive.points import assess_topic
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.ages.archive import KEEP
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY
+from tests.simulation.subjects.archives.model import read_content
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.support.archives import parse_batches
+
+_EXPIRY_SLACK = 4 * DAY
+"""The manual: what is older than keep is gone within four days."""
+_SURVEY_SECONDS = 1
+"""The time that the writer takes to read a point from Kafka, at most."""
+
+
+class OfferedPoint(NamedTuple):
+    """``spans`` has the first offset and the end of each (topic, partition). ``time`` is what the point says."""
+
+    commit: int
+    time: float
+    spans: dict
+
+
+class PartitionCopy(NamedTuple):
+    """A partition as a restore gets it: `WrittenRecord` objects, and the ranges of offsets that it is told to lack."""
+
+    records: list
+    holes: list
+    is_exact: bool = True
+
+
+class OfferedPoints(Subject):
+    """As of the last comparison, ``offered`` has each `OfferedPoint`, and ``copies`` its partitions by commit."""
+
+    name = "points"
+
+    def prepare(self):
+        self.offered, self.copies = [], {}
+
+    def compare(self):
+        simulation = self.simulation
+        result, listed = simulation.archive.read("--points")
+        if result.exit_code or not listed:
+            simulation.violate("the bucket and the root key open all of the archive", result.stderr)
+            return
+        numbers = [entry["commit"] for entry in listed]
+        for point in self.offered:
+            if point.commit not in numbers and point.time > simulation.now - KEEP:
+                simulation.violate("a restore point stays for keep", self._describe(point))
+        oldest = datetime.fromisoformat(listed[0]["time"]).timestamp()
+        if oldest < simulation.now - KEEP - _EXPIRY_SLACK:
+            said = simulation.get_condition(ARCHIVE, "ExpiredOnTime")
+            simulation.violate("what is older than keep expires", f"the point of {listed[0]['time']} stays: {said}")
+        try:
+            simulation.run(self._compare_all(listed))
+        except ArchiveError as error:
+            simulation.violate("the bucket and the root key open all of the archive", repr(error))
+
+    def compare_partition(self, what, point, place, copy):
+        """Compare a `PartitionCopy` with what Kafka had at the point."""
+        simulation, traffic, (start, end) = self.simulation, self.simulation.traffic, point.spans[place]
+        what = f"{what} of {self._describe(point)}, in {place[0]}-{place[1]} from {start} to {end},"
+        had = [one for one in traffic.list_written(*place) if start <= one.record.offset < end]
+        if strays := [one for one in copy.records if not start <= one.record.offset < end]:
+            simulation.violate("a restore has only the records of its point", f"{what} has {strays[0]}")
+        excused = [*copy.holes, *simulation.losses.ranges[place]]
+        if place[0] == CUSTOMERS:
+            if copy.is_exact and (wrong := traffic.find_wrong_key(had, copy.records, excused)):
+                simulation.violate("a point that is called exact has each key's last value", f"{what} {wrong}")
+        elif lack := traffic.find_lack(had, copy.records, excused):
+            simulation.violate("a restore has the records of its point, or tells a hole", f"{what} lacks {lack}")
+        if copy.holes and place[0] != CUSTOMERS and point.time > simulation.now - KEEP:
+            simulation.violate("every point within keep is whole without compaction", f"{what} lacks {copy.holes}")
+        is_lost = any(ranges for (name, _), ranges in simulation.losses.ranges.items() if name == place[0])
+        if point is self.offered[-1] and (copy.holes or not (copy.is_exact or is_lost)):
+            simulation.violate("the newest point is whole and exact", f"{what} {copy.holes}")
+
+    def _describe(self, point):
+        hours = (self.simulation.now - point.time) / 3600
+        return f"the point in commit {point.commit}, which is {hours:.1f} hours old"
+
+    async def _compare_all(self, listed):
+        simulation, known = self.simulation, {point.commit: point for point in self.offered}
+        repository, chunks = simulation.archive.repository, {}
+        commits = [await repository.catalog.read_commit(entry["commit"]) for entry in listed]
+        self.offered = [known.get(commit.number) or self._take_point(commit) for commit in commits]
+        for point, commit, entry in zip(self.offered, commits, listed, strict=True):
+            self.copies[point.commit] = await self._read_point(repository, commit, chunks)
+            for place, copy in self.copies[point.commit].items():
+                self.compare_partition("the reading", point, place, copy)
+                if (entry["whole"] and copy.holes) or (entry["exact"] and not copy.is_exact):
+                    details = f"{entry}, but {place} lacks {copy.holes}, and is exact: {copy.is_exact}"
+                    simulation.violate("a point is as whole and exact as it is listed", details)
+
+    def _take_point(self, commit):
+        """Check that a new point has the offsets that Kafka had at its time."""
+        simulation, time = self.simulation, commit.point.time_ms / 1000
+        spans = {
+            (topic.name, number): span
+            for topic in commit.point.topics
+            for number, span in enumerate(zip(topic.starts, topic.ends, strict=True))
+        }
+        point = OfferedPoint(commit.number, time, spans)
+        if time > simulation.archive.created[f"commits/{commit.number:020}"]:
+            simulation.violate("no restore point lies in the future", self._describe(point))
+        for place in simulation.traffic.list_places():
+            if place not in spans:
+                simulation.violate("a restore point has all selected topics", f"{self._describe(point)} lacks {place}")
+            start, end = spans.get(place, (0, 0))
+            for one in simulation.traffic.list_written(*place) if place in spans else ():
+                is_inside = start <= one.record.offset < end
+                was_there = simulation.traffic.decided[one] < time and one.removed > time + _SURVEY_SECONDS
+                if (was_there and not is_inside) or (is_inside and one.record.appended > time + _SURVEY_SECONDS):
+                    details = f"{self._describe(point)}, has {place} from {start} to {end}: {one}"
+                    simulation.violate("a restore point has the offsets that Kafka had at its time", details)
+        return point
+
+    async def _read_point(self, repository, commit, chunks):
+        """A `PartitionCopy` for each (topic, partition). ``chunks`` remembers the records of chunks for one day."""
+        catalog, traffic = repository.catalog, self.simulation.traffic
+        ranges, places, copies = {}, {}, {}
+        for topic in (topic for topic in commit.point.topics if topic.name in traffic.names):
+            told = await assess_topic(catalog, commit.number, topic)
+            for own in (own for own in commit.positions if own.topic_id == topic.topic_id):
+                number = own.partition
+                ranges[own], places[own] = (topic.starts[number], topic.ends[number]), (topic.name, number)
+                copies[own] = PartitionCopy([], told.missing.get(number, ()), told.is_exact)
+        positions = {own: start for own, (start, _) in ranges.items()}
+        async for chunk in catalog.chunks(ranges, as_of=commit.number, newest_copy=True):
+            if (stored := (chunk.pack.name, chunk.at)) not in chunks:
+                chunks[stored] = await self._read_chunk(repository, chunk, places[chunk.place])
+            first, positions[chunk.place] = max(chunk.first, positions[chunk.place]), chunk.end
+            copies[chunk.place].records.extend(one for one in chunks[stored] if first <= one.record.offset < chunk.end)
+        return {places[own]: copy for own, copy in copies.items()}
+
+    async def _read_chunk(self, repository, chunk, place):
+        try:
+            records = parse_batches(await repository.read_chunk(chunk))
+        except DamagedArchiveError:
+            if chunk.pack.name not in self.simulation.losses.names:
+                raise
+            return []
+        return self.simulation.traffic.identify(chunk.pack.name, place, map(read_content, records))

@@ -1,0 +1,101 @@
+"""A rehearsal: the operator and its workers restore an offered point into another Kafka, whose disk fills up."""
+
+import itertools
+import re
+
+from sluice.api.objects import Key
+from tests.simulation.kubernetes.values import merge_patch
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.ages.traffic import CUSTOMERS
+from tests.simulation.subjects.archives.model import read_content
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.cluster import CLUSTER
+
+_MOST_SECONDS = 180
+_OLDER = re.compile(r'allowOlderThan: "(.+?)"')
+_SMALL_DISK = 2000
+_OWN_BYTES = 20_000
+"""Room for the record that a restore keeps of itself."""
+_RECORD_OVERHEAD = 30
+
+
+class AgedRestores(Subject):
+    name = "restores"
+
+    def prepare(self):
+        self._numbers = itertools.count(1)
+
+    def rehearse(self, age, *, has_small_disk):
+        """Restore the point at this share of the way from the newest to the oldest, just after their comparison.
+
+        The disk is three times as large as the most that the archived Kafka has needed. A small one gets that size
+        once the restore is refused.
+        """
+        simulation, offered = self.simulation, self.simulation.points.offered
+        key = Key("MessagingCluster", CLUSTER.namespace, f"rehearsal-{next(self._numbers)}")
+        address, second = f"{key.name}.example:9092", int(offered[round((1 - age) * (len(offered) - 1))].time)
+        point = [one for one in offered if int(one.time) == second][-1]
+        kafka = simulation.add_kafka(address, brokers=1)
+        kafka.authorizer, kafka.super_users = True, simulation.kafka.super_users
+        kafka.set_password("sluice", "secret")
+        kafka.limit_disks(_SMALL_DISK if has_small_disk else self._size_disk())
+        restore = {"archive": {"name": ARCHIVE.name}, "time": simulation.write_date(second)}
+        changes = {"external": {"bootstrapServers": [address]}, "restoreFrom": restore}
+        simulation.apply(*key, merge_patch(simulation.cluster.spec, changes))
+        if not simulation.archive.wait_until(lambda: self._attend(key, kafka), _MOST_SECONDS):
+            simulation.violate("a restore ends, with the consents that it names", simulation.get_condition(key))
+        elif kafka.brokers[0].fenced:
+            simulation.violate("a restore fills no disk", f"{kafka.brokers[0].disk_bytes} bytes are full")
+        else:
+            self._compare(key, kafka, point)
+        simulation.delete(key)
+        del simulation.manifests[key]
+        simulation.archive.wait_until(lambda: simulation.get(key) is None, 30)
+        simulation.kafkas.remove(kafka)
+
+    def _size_disk(self):
+        return 3 * self.simulation.kafka.brokers[0].most_used_bytes + _OWN_BYTES
+
+    def _attend(self, key, kafka):
+        """Do what the cluster's status asks for; whether the restore is complete, or has filled the disk."""
+        simulation, status = self.simulation, self.simulation.get_status(key).get("restore") or {}
+        spec, message = simulation.manifests[key]["spec"]["restoreFrom"], status.get("message", "")
+        if older := _OLDER.search(message):
+            simulation.edit(key, {"restoreFrom": {"allowOlderThan": older[1]}})
+        elif missing := set(status.get("missing", ())) - set(spec.get("allowMissing", ())):
+            simulation.edit(key, {"restoreFrom": {"allowMissing": [*spec.get("allowMissing", ()), *sorted(missing)]}})
+        elif "disk" in message and kafka.brokers[0].disk_bytes == _SMALL_DISK:
+            if status["phase"] != "Pending" or kafka.count_used_bytes(0):
+                simulation.violate("what can't fit is refused before anything is written", message)
+            kafka.limit_disks(self._size_disk())
+        return status.get("phase") == "Completed" or kafka.brokers[0].fenced
+
+    def _compare(self, key, kafka, point):
+        simulation, status = self.simulation, self.simulation.get_status(key)["restore"]
+        if status["commit"] != point.commit:
+            simulation.violate("a restore takes the point that was chosen", f"{point.commit}: {status}")
+        consents = simulation.manifests[key]["spec"]["restoreFrom"].get("allowMissing", ())
+        if sound := [name for name in consents if name.startswith("packs/") and name not in simulation.losses.names]:
+            simulation.violate("a restore calls only lost objects damaged", sound)
+        for place in point.spans.keys() & simulation.traffic.list_places():
+            read = simulation.points.copies[point.commit][place]
+            if read.holes and not consents:
+                simulation.violate("a hole needs a consent", f"{place} lacks {read.holes}: {status}")
+            # What the workers wrote, which Kafka may have compacted or deleted since.
+            appends = [one for one in kafka.journal if (one.kind, one.subject) == ("append", place)]
+            kept = [record for one in appends for record in one.records]
+            copied = simulation.traffic.identify("a restore", place, map(read_content, kept))
+            simulation.points.compare_partition("a restore", point, place, read._replace(records=copied))
+            if place[0] == CUSTOMERS:
+                self._check_size(point, place, copied)
+
+    def _check_size(self, point, place, copied):
+        """Kafka's own log is the measure, with all that ``min.compaction.lag.ms`` lets it keep."""
+        simulation, end = self.simulation, point.spans[place][1]
+        recent = point.time - simulation.traffic.compaction_lag
+        written = [one for one in simulation.traffic.list_written(*place) if one.record.offset < end]
+        had = [one for one in written if one.removed > point.time or one.record.appended > recent]
+        before, after = (sum(_RECORD_OVERHEAD + len(one.record.value or b"") for one in of) for of in (had, copied))
+        if after > 3 * before and CUSTOMERS not in simulation.erasures.ever_held:
+            details = f"{place} had {before} bytes, and gets {after}"
+            simulation.violate("a compacted topic comes back at about the size that it had", details)
