@@ -695,6 +695,25 @@ spec:
               rotated:
                 type: string
                 description: Last value of the annotation `sluice.dev/rotate` that Sluice has carried out.
+              transitKey:
+                description: The last version that Sluice has added to the root key in Vault or OpenBao. Backups of Vault
+                  need it.
+                properties:
+                  version:
+                    description: Its number.
+                    type: integer
+                    format: int64
+                  addedAt:
+                    description: When Sluice told of it. A backup of Vault from after this time has it.
+                    format: date-time
+                    type: string
+                  request:
+                    type: string
+                    description: Value of the annotation `sluice.dev/rotate`, if that was its cause.
+                required:
+                - version
+                - addedAt
+                type: object
               checkedGeneration:
                 type: integer
                 description: Generation of the spec with which the bucket has passed its test.

@@ -305,9 +305,15 @@ class MemoryVault:
     async def create(self, archive_id: str) -> None:
         await self._receive("create", archive_id)
 
-    async def wrap(self, archive_id: str, key: bytes) -> WrappedKey:
+    async def wrap(self, archive_id: str, key: bytes, version: int = 0) -> WrappedKey:
         keys = await self._receive("wrap", archive_id)
-        return WrappedKey(TRANSIT, max(keys), f"vault:v{max(keys)}:{encrypt_to_text(keys[max(keys)], key, '')}")
+        if version > max(keys):
+            raise ArchiveKeyError(f"the key manager lacks version {version} of the root key. Restore a later backup")
+        version = max(version, min(keys)) if version else max(keys)
+        return WrappedKey(TRANSIT, version, f"vault:v{version}:{encrypt_to_text(keys[version], key, '')}")
+
+    async def read_newest_version(self, archive_id: str) -> int:
+        return max(await self._receive("read_newest_version", archive_id))
 
     async def unwrap(self, archive_id: str, wrapped: WrappedKey) -> bytes:
         keys = await self._receive("unwrap", archive_id)

@@ -50,6 +50,7 @@ ARCHIVING = (
     archives.ArchiveStorage,
     archives.ArchiveContents,
     archives.ArchiveSecrecy,
+    archives.VaultBackups,
     archives.ArchiveRetention,
     archives.ArchiveReplays,
 )

@@ -23,14 +23,20 @@ class IndependentReader:
         identity = json.loads(objects["archive.json"])
         assert (identity["kind"], identity["format"]) == ("SluiceArchive", 1)
         self.id = identity["id"]
-        for name in {name.split("/")[1]: name for name in self._list("keys/")}.values():
+        folders = ["index"]
+        while folders:
+            if not (names := self._list(f"keys/{folders.pop()}/")):
+                continue
+            name = names[-1]
             ring = json.loads(objects[name])
             if ring["root"] == "transit":  # what Vault's decrypt does
                 data_key = _open_box(root_key[ring["version"]], ring["text"].split(":")[2], "")
             else:
                 assert ring["root"] == hashlib.sha256(root_key).hexdigest()[:16]
                 data_key = _open_box(root_key, ring["text"], self.id)
-            for *key_id, key in json.loads(_open_box(data_key, ring["sealed"], f"{self.id}/{name}"))["keys"]:
+            sealed = json.loads(_open_box(data_key, ring["sealed"], f"{self.id}/{name}"))
+            folders += sealed["months"]
+            for *key_id, key in sealed["keys"]:
                 self.keys[tuple(key_id)] = base64.b64decode(key)
         self.amendments = {"timeline": [], "erased": [], "replaced": [], "expiry": [{"first_commit": 1, "kept": {}}]}
         for link in self._read_chain("amendments/"):

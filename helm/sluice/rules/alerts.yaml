@@ -540,6 +540,17 @@ groups:
             Topics are left out, offsets were missed, or a verification has failed. The Archive's condition
             {{ $labels.type }} has the details.
           runbook_url: docs/runbooks/SluiceArchiveIncomplete.md
+      - alert: SluiceArchiveKeyRotated
+        expr: |
+          time() - max by (namespace, name) (sluice_archive_key_rotation_timestamp_seconds) < 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} needs a new backup of Vault"
+          description: >-
+            Its root key got a new version {{ $value | humanizeDuration }} ago. Once the keyrings are under that version,
+            earlier backups of Vault open nothing of the archive. This alert ends a day after the rotation.
+          runbook_url: docs/runbooks/SluiceArchiveKeyRotated.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
         expr: |

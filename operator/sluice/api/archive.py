@@ -278,6 +278,16 @@ class KeyReplacement(Model):
     )
 
 
+class TransitKeyVersion(Model):
+    """A version of the root key in Vault or OpenBao."""
+
+    version: int = Field(description="Its number.")
+    added_at: Timestamp = Field(description="When Sluice told of it. A backup of Vault from after this time has it.")
+    request: str | None = Field(
+        default=None, description=f"Value of the annotation `{ROTATE_ANNOTATION}`, if that was its cause."
+    )
+
+
 class ArchiveStatus(Status):
     """The archive in the bucket, and how far it has come."""
 
@@ -298,6 +308,10 @@ class ArchiveStatus(Status):
     )
     rotated: str | None = Field(
         default=None, description=f"Last value of the annotation `{ROTATE_ANNOTATION}` that Sluice has carried out."
+    )
+    transit_key: TransitKeyVersion | None = Field(
+        default=None,
+        description="The last version that Sluice has added to the root key in Vault or OpenBao. Backups of Vault need it.",
     )
     checked_generation: int | None = Field(
         default=None, description="Generation of the spec with which the bucket has passed its test."

@@ -43,7 +43,7 @@ async def find_uncovered_topics(catalog: Catalog, point: ArchiveCommit, first_co
 
 
 async def delete_expired(repository: ArchiveRepository) -> AsyncGenerator[int | None]:
-    """Destroy expired keys, and delete expired objects. Yields the end of the lock of each that has to stay, or None.
+    """Drop expired keys, and delete expired objects. Yields the end of the lock of each that has to stay, or None.
 
     No day may be written again meanwhile: its new packs aren't named anywhere yet.
     """
@@ -54,11 +54,9 @@ async def delete_expired(repository: ArchiveRepository) -> AsyncGenerator[int | 
         commit_day = format_key_day((await catalog.read_commit(expiry.first_commit)).time_ms)
         needed = find_first_needed_day(commit_day, first_days, expiry.kept)
         limits = {topic_id: min(needed, first_days.get(topic_id) or needed) for topic_id in expiry.kept}
-        await keyrings.drop([key for key in await keyrings.list_keys() if key.day < limits.get(key.topic_id, needed)])
-        if keyrings.root_key.can_destroy:
-            await keyrings.destroy_former()
+        await keyrings.drop_expired(needed, limits)
         # A hold keeps a replaced key that opens erased records, but no listing names its packs.
-        held = {each.key for each in catalog.amendments.replaced}.intersection(await keyrings.list_keys())
+        held = await keyrings.find_present(each.key for each in catalog.amendments.replaced)
         spared = {add_days(key.day, days) for key in held for days in (-1, 0, 1)}
         async with aclosing(_list_expired(catalog, store, add_days(needed, -1), spared)) as names:
             async for name in names:
@@ -70,7 +68,7 @@ async def delete_expired(repository: ArchiveRepository) -> AsyncGenerator[int | 
                     yield error.until_ms
     until = await keyrings.delete_former()
     # Former keyrings open expired records only in packs that stay for another topic.
-    yield until if expiry.kept and not keyrings.root_key.can_destroy else None
+    yield until if expiry.kept else None
 
 
 async def _list_expired(

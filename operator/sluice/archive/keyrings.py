@@ -3,18 +3,19 @@
 A change reads a folder's highest keyring, *then* wraps a data key, and creates the next number. A month is named in
 the index before its first keyring. So once every folder's keyring is under a new version of the root key, no writer,
 however slow, can add a keyring that counts under an older one, and the older versions can be destroyed.
+A keyring stays under the version of its predecessor or of the index, so a newer version isn't needed until `rewrap`.
 """
 
 from __future__ import annotations
 
-import base64
 import json
+import math
 import re
 import secrets
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 
@@ -26,31 +27,20 @@ from sluice.archive.errors import (
     ObjectLockedError,
 )
 from sluice.archive.identity import IDENTITY_NAME, is_unfinished
+from sluice.archive.keyring_contents import Keyring, add_keys, decode_keyring, drop_keys, encode_keyring
 from sluice.archive.root_keys import RootKey, WrappedKey, decrypt_text, encrypt_to_text
 from sluice.archive.store import DAY_MS, ObjectStore, read_clock_ms
 from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.key_destruction import KeyDestruction, KeyLifetime, find_ceiling_deadline
 
 INDEX = "index"
-UNWRITTEN = WrappedKey("", 0, "")
 CACHE_MS = 60_000
+CACHED_KEYS = 100_000
+"""About 20 MB, or three months of 1,000 topics. The keyrings that were used longest ago are read again when needed."""
 ATTEMPTS = 20
 LOCK_MARGIN_MS = 14 * DAY_MS
 """Longer than a writer goes on without the operator."""
-
-
-@dataclass(frozen=True)
-class _Keyring:
-    """``dropped`` has the number of the first keyring without each key.
-
-    In the index, keys have no topic and no day. Of its ``months``, the ``filled`` ones are known to have a keyring.
-    """
-
-    number: int = 0
-    wrapped: WrappedKey = UNWRITTEN
-    keys: Mapping[KeyId, bytes] = field(default_factory=dict, repr=False)
-    dropped: Mapping[KeyId, int] = field(default_factory=dict)
-    months: frozenset[str] = frozenset()
-    filled: frozenset[str] = frozenset()
 
 
 class Keyrings:
@@ -61,14 +51,15 @@ class Keyrings:
     ) -> None:
         self.root_key = root_key
         self._store, self._archive_id, self._clock = store, archive_id, clock
-        self._cache: dict[str, tuple[int, _Keyring]] = {}
+        self._cache: dict[str, tuple[int, Keyring]] = {}
+        self._highest: dict[str, int] = {}
         self._locked: dict[str, int] = {}
 
     async def create(self) -> None:
         """Create the first index key of a new archive. An archive that has one is left as it is."""
         if await is_unfinished(self._store):
             await self.root_key.create(self._archive_id)
-            await self._change(INDEX, partial(_add_keys, [KeyId("", "")]))
+            await self._change(INDEX, partial(add_keys, [KeyId("", "")]))
         await self._read_index()
 
     async def index_keys(self) -> dict[int, bytes]:
@@ -78,33 +69,52 @@ class Keyrings:
     async def replace_index_key(self, number: int) -> None:
         """Add the index key after ``number``, unless it exists. The former ones stay, for what they sealed."""
         await self._read_index()
-        await self._change(INDEX, partial(_add_keys, [KeyId("", "", number + 1)]))
+        await self._change(INDEX, partial(add_keys, [KeyId("", "", number + 1)]))
 
     async def get(self, key_ids: Iterable[KeyId]) -> dict[KeyId, bytes]:
         """These keys, or ``ArchiveKeyError`` if one is missing."""
         found = {}
         for month, wanted in _group_by_month(key_ids).items():
-            read_at, ring = self._cache.get(month, (0, _Keyring()))
+            read_at, ring = self._cache.get(month, (0, Keyring()))
             if self._clock() - read_at > CACHE_MS or any(key_id not in ring.keys for key_id in wanted):
                 ring = await self._read(month)
+            else:
+                self._cache[month] = self._cache.pop(month)
             for key_id in wanted:
                 if key_id not in ring.keys:
+                    months = (await self._read_index()).months
+                    has_expired = month not in months and month < max(months, default="")
                     raise ArchiveKeyError(
                         f"the key of topic id {key_id.topic_id} for {key_id.day} "
                         + (
                             "was destroyed, since its records expired or were written again. Plan the reading again"
-                            if key_id in ring.dropped
+                            if has_expired or ring.has_dropped(key_id)
                             else f"is missing. Put keys/{month} back from a copy of the bucket"
                         )
                     )
                 found[key_id] = ring.keys[key_id]
         return found
 
-    async def list_keys(self) -> list[KeyId]:
-        """The ids of all keys of topics."""
+    async def list_keys(
+        self, topic_ids: Collection[str] | None = None, first_day: str = "", last_day: str = "9"
+    ) -> list[KeyId]:
+        """The ids of these topics' keys of these days. A large archive has too many to ask for all."""
         return sorted(
-            [key_id for month in (await self._read_index()).months for key_id in (await self._read(month)).keys]
+            [
+                key_id
+                for month in sorted((await self._read_index()).months)
+                if first_day[:7] <= month <= last_day[:7]
+                for key_id in (await self._read(month)).keys
+                if first_day <= key_id.day <= last_day and (topic_ids is None or key_id.topic_id in topic_ids)
+            ]
         )
+
+    async def find_present(self, key_ids: Iterable[KeyId]) -> set[KeyId]:
+        """Those of these keys that aren't dropped."""
+        present: set[KeyId] = set()
+        for month, wanted in (await self._group_by_stored_month(key_ids)).items():
+            present |= (await self._read(month)).keys.keys() & wanted
+        return present
 
     async def ensure(self, topic_ids: Iterable[str], days: Iterable[str]) -> dict[KeyId, bytes]:
         """The newest key of each topic for each day. Missing ones are made and stored first."""
@@ -118,55 +128,92 @@ class Keyrings:
         return {key_id: newest[key_id[:2]] for key_id in old}
 
     async def drop(self, key_ids: Iterable[KeyId]) -> None:
-        """Write keyrings without these keys. Former keyrings have them until ``destroy_former``."""
-        for month, unwanted in _group_by_month(key_ids).items():
-            await self._change(month, partial(_drop_keys, set(unwanted)))
+        """Write keyrings without these keys. Former keyrings have them until they, or their version, are destroyed."""
+        for month, unwanted in (await self._group_by_stored_month(key_ids)).items():
+            ring = await self._read(month)
+            if present := ring.keys.keys() & unwanted:
+                if self.root_key.can_destroy:  # first, since nothing tells of the keys afterwards
+                    await self._change(INDEX, partial(_note_dropped, present, ring.wrapped.version, self._clock()))
+                await self._change(month, partial(drop_keys, present, min(await self._list_numbers(month))))
+
+    async def drop_expired(self, first_day: str, kept: Mapping[str, str]) -> None:
+        """Drop the keys before ``first_day``, or before their topic's day in ``kept``. Forget months without keys."""
+        empty, past = set(), min(first_day, format_key_day(self._clock() - DAY_MS))[:7]
+        for month in sorted(month for month in (await self._read_index()).months if month <= first_day[:7]):
+            keys = (await self._read(month)).keys
+            await self.drop(expired := [key for key in keys if key.day < kept.get(key.topic_id, first_day)])
+            # With a Secret, Erasures learn from a month's keyring which of the former ones have their keys.
+            is_empty = month < past and len(expired) == len(keys)
+            if is_empty and (self.root_key.can_destroy or len(await self._list_numbers(month)) <= 1):
+                empty.add(month)
+
+        def forget(index: Keyring) -> Keyring:
+            lifetimes = {t: its for t, its in index.lifetimes.items() if its.last_day >= kept.get(t, first_day)}
+            months, filled = index.months - empty, index.filled - empty
+            return replace(index, months=months, filled=filled, expired=index.expired | empty, lifetimes=lifetimes)
+
+        await self._change(INDEX, forget)
+
+    async def limit_lifetimes(self, lifetimes: Mapping[str, KeyLifetime]) -> None:
+        """Have the destruction of these topics' keys scheduled when they are dropped."""
+        await self._change(INDEX, lambda index: replace(index, lifetimes={**index.lifetimes, **lifetimes}))
+
+    async def schedule_destruction(self, due_ms: int, erasures: Collection[str] = ()) -> None:
+        """Note that the key manager must no longer open any dropped key by then."""
+        await self._change(INDEX, lambda ring: replace(ring, destruction=ring.destruction.schedule(due_ms, erasures)))
+
+    async def read_destruction(self) -> tuple[int, KeyDestruction]:
+        """The version of the root key that is in use, and what is left to destroy."""
+        index = await self._read_index()
+        return index.wrapped.version, index.destruction
+
+    async def destroy_versions(self, version: int) -> None:
+        """Bring all keyrings under this version of a key manager's key, and destroy the versions below it."""
+        await self.rewrap(version)
+        await self.root_key.destroy_before(self._archive_id, version)
+
+    async def complete_destruction(self, version: int) -> None:
+        """Note that the versions below this one are destroyed."""
+
+        def complete(index: Keyring) -> Keyring:
+            return replace(index, destruction=KeyDestruction()) if index.destruction.version < version else index
+
+        await self._change(INDEX, complete)
 
     async def list_roots(self) -> set[str]:
-        """The root keys that the present keyrings need: fingerprints, or ``transit``."""
-        rings = [await self._read(folder) for folder in (INDEX, *(await self._read_index()).months)]
-        return {ring.wrapped.root for ring in rings if ring.number}
+        """The root keys that the present keyrings need: fingerprints, or ``transit``. It opens each of them."""
+        folders = INDEX, *sorted((await self._read_index()).months)
+        return {ring.wrapped.root for folder in folders if (ring := await self._read(folder)).number}
 
-    async def rewrap(self) -> int:
-        """Rotate the root key: a key manager's gets a new version, which is returned, and all keyrings come under it.
-
-        With a Secret, those keyrings are written again that aren't under the confirmed key.
-        """
+    async def rewrap(self, version: int = 0) -> None:
+        """Write those keyrings again that aren't under the confirmed key, or are under a lower version than this."""
         await self._read_index()
-        version = await self.root_key.rotate(self._archive_id)
         index = await self._change(INDEX, lambda ring: ring, version)
         for month in sorted(index.months):
             await self._change(month, lambda ring: ring, version)
-        return version
 
-    async def destroy_former(self, key_ids: Iterable[KeyId] | None = None) -> int | None:
-        """Make former keyrings unreadable: all, or those that may have these dropped keys.
+    async def destroy_former(self, key_ids: Iterable[KeyId]) -> int | None:
+        """Delete the former keyrings that may have these dropped keys, which is how a Secret's keys are destroyed.
 
         Returns None once that is done, or else the end of their last lock, at which to call again.
-        With a key manager, each call rotates the root key, and is done at once.
         """
-        months = None if key_ids is None else _group_by_month(key_ids)
-        for month, dropped in (months or {}).items():
-            if (await self._read(month)).keys.keys() & dropped:
-                raise ValueError("a key must be dropped before it is destroyed")
-        if self.root_key.can_destroy:
-            await self.root_key.destroy_before(self._archive_id, await self.rewrap())
-            return None
-        return await self.delete_former(months)
-
-    async def delete_former(self, months: Mapping[str, Iterable[KeyId]] | None = None) -> int | None:
-        """Delete the former keyrings whose locks allow it, and return the end of the last lock of the others."""
         ends = []
-        for folder in (INDEX, *sorted((await self._read_index()).months)) if months is None else months:
-            ring = await self._read(folder)
-            below = ring.number if months is None else max(ring.dropped.get(key, 0) for key in months[folder])
-            for number in await self._list_numbers(folder):
-                try:
-                    if number < below:
-                        await self._store.delete(_name(folder, number))
-                except ObjectLockedError as error:
-                    ends.append(error.until_ms)
-        return max(ends, default=None)
+        for month, dropped in (await self._group_by_stored_month(key_ids)).items():
+            ring = await self._read(month)
+            if ring.keys.keys() & dropped:
+                raise ValueError("a key must be dropped before it is destroyed")
+            ends.append(await self._delete_below(month, max(ring.dropped.get(key, 0) for key in dropped)))
+        return max(filter(None, ends), default=None)
+
+    async def delete_former(self) -> int | None:
+        """Delete the former keyrings whose locks allow it, and return the end of the last lock of the others."""
+        index = await self._read_index()
+        locked = {month: end for month in sorted(index.expired) if (end := await self._delete_below(month, math.inf))}
+        if deleted := index.expired - locked.keys():
+            await self._change(INDEX, lambda ring: replace(ring, expired=ring.expired - deleted))
+        folders = INDEX, *sorted(index.months)
+        ends = [await self._delete_below(folder, (await self._read(folder)).number) for folder in folders]
+        return max(filter(None, (*ends, *locked.values())), default=None)
 
     async def extend_locks(self, held_until: int = 0, limit: int = 100) -> bool:
         """Keep what all packs need locked for longer than any pack: identity, index keys and amendments.
@@ -192,39 +239,52 @@ class Keyrings:
             self._locked[name] = end
         return len(ends) <= limit
 
+    async def _group_by_stored_month(self, key_ids: Iterable[KeyId]) -> dict[str, list[KeyId]]:
+        stored = (await self._read_index()).months
+        return {month: keys for month, keys in sorted(_group_by_month(key_ids).items()) if month in stored}
+
+    async def _delete_below(self, folder: str, below: float) -> int | None:
+        ends = []
+        for number in await self._list_numbers(folder):
+            try:
+                if number < below:
+                    await self._store.delete(_name(folder, number))
+            except ObjectLockedError as error:
+                ends.append(error.until_ms)
+        return max(ends, default=None)
+
     async def _ensure(self, least: list[KeyId]) -> dict[KeyId, bytes]:
         months = _group_by_month(least)
         index = await self._read_index()
+        if expired := index.expired.intersection(months):
+            raise ArchiveKeyError(f"the keys of {min(expired)} have expired, so it gets no new ones. Correct the clock")
         if not months.keys() <= index.months:
             await self._change(INDEX, lambda ring: replace(ring, months=ring.months.union(months)))
         found: dict[KeyId, bytes] = {}
         for month, wanted in months.items():
-            ring = await self._change(month, partial(_add_keys, wanted))
+            ring = await self._change(month, partial(add_keys, wanted))
             newest = {key_id[:2]: key_id for key_id in sorted(ring.keys)}
             found |= {newest[key_id[:2]]: ring.keys[newest[key_id[:2]]] for key_id in wanted}
         if not months.keys() <= index.filled:
             await self._change(INDEX, lambda ring: replace(ring, filled=ring.filled.union(months)))
         return found
 
-    async def _change(
-        self, folder: str, change: Callable[[_Keyring], _Keyring], version: int | None = None
-    ) -> _Keyring:
+    async def _change(self, folder: str, change: Callable[[Keyring], Keyring], version: int | None = None) -> Keyring:
         """Write keyrings until the highest needs no change. A new one may have taken a deleted one's number."""
-        filled = self._cache.get(INDEX, (0, _Keyring()))[1].filled
+        index = self._cache.get(INDEX, (0, Keyring()))[1]
         for _ in range(ATTEMPTS):
             ring = await self._read(folder)
-            if ring.number == 0 and folder in filled:
+            if ring.number == 0 and folder in index.filled:
                 raise self._report_damage(f"keys/{folder}", "is missing")
             changed = change(ring)
             stale = version is not None and (ring.wrapped.root != self.root_key.name or ring.wrapped.version < version)
             if changed == ring and not stale:
                 return ring
             data_key = secrets.token_bytes(32)
-            wrapped = await self.root_key.wrap(self._archive_id, data_key)
-            if wrapped.version < ring.wrapped.version:
-                raise ArchiveKeyError("the key manager lacks the root key's newest version. Name its active server")
+            least = max(version or 0, ring.wrapped.version, index.wrapped.version)
+            wrapped = await self.root_key.wrap(self._archive_id, data_key, least)
             name = _name(folder, ring.number + 1)
-            sealed = encrypt_to_text(data_key, _encode(changed), f"{self._archive_id}/{name}")
+            sealed = encrypt_to_text(data_key, encode_keyring(changed), f"{self._archive_id}/{name}")
             until = 0
             if self._store.lock and changed.keys:
                 before = await self._store.locked_until(_name(folder, ring.number))
@@ -237,7 +297,7 @@ class Keyrings:
             "Check that only one Archive writes there, and that the store lists new objects at once"
         )
 
-    def _compute_lock_end(self, ring: _Keyring) -> int:
+    def _compute_lock_end(self, ring: Keyring) -> int:
         """A day after the lock of the last pack that may be written with a keyring's keys."""
         last_use = max(_find_last_use(ring), (self._clock() // DAY_MS + 1) * DAY_MS)
         return self._store.lock.compute_end(last_use + DAY_MS) if self._store.lock else 0
@@ -246,15 +306,15 @@ class Keyrings:
         names = await self._store.list(f"keys/{folder}", hidden=True)
         return [int(name[-10:]) for name in names if re.fullmatch(rf"keys/{folder}/\d{{10}}", name)]
 
-    async def _read_index(self) -> _Keyring:
+    async def _read_index(self) -> Keyring:
         ring = await self._read(INDEX)
         if not ring.keys:
             raise self._report_damage("keys/index", "is missing")
         return ring
 
-    async def _read(self, folder: str) -> _Keyring:
+    async def _read(self, folder: str) -> Keyring:
         """The highest keyring of a folder, or an empty one with the number 0."""
-        ring = self._cache.get(folder, (0, _Keyring()))[1]
+        ring, highest = self._cache.get(folder, (0, Keyring()))[1], self._highest.get(folder, 0)
         while (number := max(await self._list_numbers(folder), default=0)) > ring.number:
             try:
                 ring = await self._open(folder, number)
@@ -262,12 +322,24 @@ class Keyrings:
             except (ArchiveKeyError, DamagedArchiveError):
                 if max(await self._list_numbers(folder), default=0) <= number:  # or else it was destroyed meanwhile
                     raise
-        if number < ring.number:
-            raise self._report_damage(_name(folder, ring.number), "is missing")
-        self._cache[folder] = (self._clock(), ring)
+        if number < highest:
+            if folder == INDEX or folder in (await self._read_index()).months:
+                raise self._report_damage(_name(folder, highest), "is missing")
+            ring = Keyring()  # the month has expired
+        self._remember(folder, ring)
         return ring
 
-    async def _open(self, folder: str, number: int) -> _Keyring:
+    def _remember(self, folder: str, ring: Keyring) -> None:
+        self._cache.pop(folder, None)
+        self._cache[folder], self._highest[folder] = (self._clock(), ring), ring.number
+        sizes = {name: len(each.keys) + len(each.dropped) for name, (_, each) in self._cache.items() if name != INDEX}
+        total = sum(sizes.values())
+        for name in list(sizes)[:-2]:  # the writer needs two months at once, however large they are
+            if total > CACHED_KEYS:
+                total -= sizes[name]
+                del self._cache[name]
+
+    async def _open(self, folder: str, number: int) -> Keyring:
         name = _name(folder, number)
         stored = None
         with suppress(ValueError):
@@ -277,7 +349,7 @@ class Keyrings:
                 wrapped = WrappedKey(root, version, text)
                 data_key = await self.root_key.unwrap(self._archive_id, wrapped)
                 if data := decrypt_text(data_key, sealed, f"{self._archive_id}/{name}"):
-                    return _decode(number, wrapped, data)
+                    return decode_keyring(number, wrapped, data)
         raise self._report_damage(name, "is damaged")
 
     def _report_damage(self, name: str, state: str) -> DamagedArchiveError:
@@ -295,41 +367,13 @@ def _group_by_month(key_ids: Iterable[KeyId]) -> dict[str, list[KeyId]]:
     return months
 
 
-def _find_last_use(ring: _Keyring) -> int:
+def _note_dropped(keys: Collection[KeyId], version: int, now_ms: int, index: Keyring) -> Keyring:
+    """Note in the index that this version of the root key opens these keys, and until when an ``atMost`` allows it."""
+    destruction = index.destruction._replace(version=max(version, index.wrapped.version, index.destruction.version))
+    return replace(index, destruction=destruction.schedule(find_ceiling_deadline(keys, index.lifetimes, now_ms)))
+
+
+def _find_last_use(ring: Keyring) -> int:
     """The end of the last day for which a keyring has a key."""
     day = max(key_id.day for key_id in ring.keys) or "1970-01-01"
     return int(datetime.fromisoformat(day).replace(tzinfo=UTC).timestamp()) * 1000 + DAY_MS
-
-
-def _add_keys(least: list[KeyId], ring: _Keyring) -> _Keyring:
-    """Add keys, unless their topic and day have one with that number or a higher one. No id is used twice."""
-    present = {key_id[:2]: key_id.number for key_id in sorted(ring.keys)}
-    dropped = {key_id[:2]: key_id.number for key_id in sorted(ring.dropped)}
-    added = {
-        key_id._replace(number=max(key_id.number, dropped.get(key_id[:2], 0) + 1)): secrets.token_bytes(32)
-        for key_id in least
-        if present.get(key_id[:2], 0) < key_id.number
-    }
-    return replace(ring, keys={**ring.keys, **added})
-
-
-def _drop_keys(unwanted: set[KeyId], ring: _Keyring) -> _Keyring:
-    return replace(
-        ring,
-        keys={key_id: key for key_id, key in ring.keys.items() if key_id not in unwanted},
-        dropped={**ring.dropped, **dict.fromkeys(unwanted & ring.keys.keys(), ring.number + 1)},
-    )
-
-
-def _encode(ring: _Keyring) -> bytes:
-    keys = [[*key_id, base64.b64encode(key).decode()] for key_id, key in ring.keys.items()]
-    dropped = [[*key_id, number] for key_id, number in ring.dropped.items()]
-    months = {"months": sorted(ring.months), "filled": sorted(ring.filled)}
-    return json.dumps({"keys": keys, "dropped": dropped, **months}).encode()
-
-
-def _decode(number: int, wrapped: WrappedKey, data: bytes) -> _Keyring:
-    stored = json.loads(data)
-    keys = {KeyId(*key_id): base64.b64decode(key) for *key_id, key in stored["keys"]}
-    dropped = {KeyId(*key_id): first_without for *key_id, first_without in stored["dropped"]}
-    return _Keyring(number, wrapped, keys, dropped, frozenset(stored["months"]), frozenset(stored["filled"]))

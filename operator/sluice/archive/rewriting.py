@@ -61,7 +61,7 @@ async def replace_leaked_keys(
 
 
 async def _list_days(repository: ArchiveRepository, topic_id: str) -> list[str]:
-    return sorted({key.day for key in await repository.keyrings.list_keys() if key.topic_id == topic_id})
+    return sorted({key.day for key in await repository.keyrings.list_keys([topic_id])})
 
 
 async def _find_erased_days(
@@ -97,7 +97,7 @@ def _remove_records(chunk: Chunk, data: memoryview, erased: Sequence[ErasedKey])
 async def _rewrite_day(repository: ArchiveRepository, topic_id: str, day: str, erasures: Collection[str]) -> None:
     """Replace all keys of a day with a new one. Those without chunks too: they may open packs that no commit names."""
     keyrings, replaced = repository.keyrings, {each.key for each in repository.catalog.amendments.replaced}
-    present = [key for key in await keyrings.list_keys() if key[:2] == (topic_id, day)]
+    present = await keyrings.list_keys([topic_id], day, day)
     new = (await keyrings.replace(present[-1:]))[present[-1]]
     for old in present:
         if old not in replaced:

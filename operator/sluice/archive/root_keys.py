@@ -43,11 +43,14 @@ class RootKey(Protocol):
     async def create(self, archive_id: str) -> None:
         """Create the key of a new archive, if a key manager is to have it."""
 
-    async def wrap(self, archive_id: str, key: bytes) -> WrappedKey:
-        """Encrypt a data key under the newest version."""
+    async def wrap(self, archive_id: str, key: bytes, version: int = 0) -> WrappedKey:
+        """Encrypt a data key under this version, or the next that the key manager allows. 0 is the newest."""
 
     async def unwrap(self, archive_id: str, wrapped: WrappedKey) -> bytes:
         """Decrypt a data key, or raise ``ArchiveKeyError``."""
+
+    async def read_newest_version(self, archive_id: str) -> int:
+        """The number of the newest version."""
 
     async def rotate(self, archive_id: str) -> int:
         """Begin a new version, and return its number. A key in a Secret has only version 0."""
@@ -114,7 +117,7 @@ class SecretRootKey:
         """Check that the key may be used."""
         self.check_confirmed()
 
-    async def wrap(self, archive_id: str, key: bytes) -> WrappedKey:
+    async def wrap(self, archive_id: str, key: bytes, version: int = 0) -> WrappedKey:
         """Encrypt a data key under the confirmed key."""
         self.check_confirmed()
         return WrappedKey(self.name, 0, encrypt_to_text(self._keys[self.name], key, archive_id))
@@ -131,6 +134,10 @@ class SecretRootKey:
         if (key := decrypt_text(self._keys[wrapped.root], wrapped.text, archive_id)) is None:
             raise ArchiveKeyError("a keyring is damaged, or another archive's. Put it back from a copy of the bucket")
         return key
+
+    async def read_newest_version(self, archive_id: str) -> int:
+        """The only version."""
+        return 0
 
     async def rotate(self, archive_id: str) -> int:
         """Return the only version. Users rotate by confirming another key."""
@@ -189,10 +196,17 @@ class VaultRootKey:
         """Create the transit key, unless it exists."""
         await self._call("keys", archive_id, {"type": "aes256-gcm96"})
 
-    async def wrap(self, archive_id: str, key: bytes) -> WrappedKey:
-        """Encrypt a data key under the newest version."""
-        await self._call("keys", archive_id)  # Encrypting would silently create a key that was lost.
-        text = (await self._call("encrypt", archive_id, {"plaintext": base64.b64encode(key).decode()}))["ciphertext"]
+    async def wrap(self, archive_id: str, key: bytes, version: int = 0) -> WrappedKey:
+        """Encrypt a data key under this version, or the next that the key manager allows. 0 is the newest."""
+        state = await self._call("keys", archive_id)  # Encrypting would silently create a key that was lost.
+        if state["latest_version"] < version:
+            raise ArchiveKeyError(
+                f"{self._title} lacks version {version} of the root key. Name its active server, or restore a later "
+                "backup of it"
+            )
+        allowed = version and max(version, state["min_encryption_version"], state["min_decryption_version"])
+        request = {"plaintext": base64.b64encode(key).decode(), "key_version": allowed}
+        text = (await self._call("encrypt", archive_id, request))["ciphertext"]
         return WrappedKey(TRANSIT, int(text.split(":")[1].removeprefix("v")), text)
 
     async def unwrap(self, archive_id: str, wrapped: WrappedKey) -> bytes:
@@ -203,10 +217,14 @@ class VaultRootKey:
             )
         return base64.b64decode((await self._call("decrypt", archive_id, {"ciphertext": wrapped.text}))["plaintext"])
 
+    async def read_newest_version(self, archive_id: str) -> int:
+        """The number of the newest version."""
+        return int((await self._call("keys", archive_id))["latest_version"])
+
     async def rotate(self, archive_id: str) -> int:
         """Begin a new version, and return its number."""
         await self._call("keys", archive_id, {}, "/rotate")
-        return int((await self._call("keys", archive_id))["latest_version"])
+        return await self.read_newest_version(archive_id)
 
     async def destroy_before(self, archive_id: str, version: int) -> None:
         """Forbid the versions below this one, then trim them: forbidding alone can be undone."""

@@ -150,7 +150,7 @@ class _Verifier:
         catalog, result = self._catalog, self._result
         await self._repository.keyrings.index_keys()
         with result.noting("keys"):
-            await self._repository.keyrings.list_keys()
+            await self._repository.keyrings.list_roots()
         await self._confirm(self._find_head)
         await self._check_amendments()
         result.first_commit = catalog.first_commit

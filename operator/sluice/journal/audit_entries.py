@@ -73,6 +73,7 @@ class AuditFact(StrEnum):
     TIMELINE_BEGUN = "TimelineBegun"
     ARCHIVE_TAKEN_OVER = "ArchiveTakenOver"
     ROOT_KEY_ROTATED = "RootKeyRotated"
+    ROOT_KEY_VERSIONS_DESTROYED = "RootKeyVersionsDestroyed"
     ARCHIVE_KEYS_REPLACED = "ArchiveKeysReplaced"
     COMMIT_SEEN = "CommitSeen"
 

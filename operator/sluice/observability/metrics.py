@@ -230,6 +230,11 @@ class Metrics:
             "Time of an Archive's newest restore point. A disaster would cost what came after it.",
             ["namespace", "name"],
         )
+        self.archive_key_rotation = gauge(
+            "sluice_archive_key_rotation_timestamp_seconds",
+            "Time at which an Archive's root key in Vault or OpenBao last got a new version. Earlier backups lack it.",
+            ["namespace", "name"],
+        )
         self.glass_broken = ObjectCounter(
             "sluice_replay_glass_broken_total",
             "Replays, erasures and restores that somebody started without the approvals that they need. A series"

@@ -42,7 +42,7 @@ async def test_after_an_erasure_nothing_in_the_locked_bucket_and_in_vault_opens_
     assert await run_task(in_job, work, lambda _: None) == {"again": False}
     repository = await archive.reopen()
     await repository.keyrings.drop(replaced.key for replaced in repository.catalog.amendments.replaced)
-    assert await repository.keyrings.destroy_former() is None
+    await repository.keyrings.destroy_versions(await root_key.rotate(archive_id))
 
     with pytest.raises(ObjectLockedError):
         await store.delete(chunk.pack.name)

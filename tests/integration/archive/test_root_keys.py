@@ -63,6 +63,19 @@ async def test_destroying_ends_former_versions_and_can_be_repeated_late(root: Ro
 
 
 @KEY_MANAGERS
+async def test_a_former_version_wraps_until_it_is_destroyed_and_a_missing_one_is_named(root: RootKey) -> None:
+    archive_id = await create_archive_key(root)
+    assert [await root.rotate(archive_id), await root.rotate(archive_id)] == [2, 3]
+    assert await root.read_newest_version(archive_id) == 3
+    assert [(await root.wrap(archive_id, KEY, version)).version for version in (1, 2)] == [1, 2]
+    await root.destroy_before(archive_id, 2)  # while a later version waits
+    late = await root.wrap(archive_id, KEY, 1)
+    assert (late.version, await root.unwrap(archive_id, late)) == (2, KEY)
+    with pytest.raises(ArchiveKeyError, match="lacks version 4"):
+        await root.wrap(archive_id, KEY, 4)
+
+
+@KEY_MANAGERS
 async def test_a_lost_transit_key_is_not_silently_created_again(root: RootKey) -> None:
     with pytest.raises(ArchiveKeyError, match="backup"):
         await root.wrap(secrets.token_hex(16), KEY)
@@ -76,7 +89,10 @@ async def test_a_copy_of_the_bucket_opens_no_more_once_a_key_manager_destroyed_a
     gone, kept = sorted(keys)
     copy = MemoryBucket(objects=dict(bucket.objects))
     await keyrings.drop([gone])
-    assert await keyrings.destroy_former([gone]) is None
+    if root.can_destroy:
+        await keyrings.destroy_versions(await root.rotate(archive_id))
+    else:
+        assert await keyrings.destroy_former([gone]) is None
     assert await Keyrings(bucket.open(), archive_id, root).get([kept]) == {kept: keys[kept]}
     if root.can_destroy:
         with pytest.raises(ArchiveKeyError):
@@ -94,6 +110,30 @@ async def test_vaults_administrator_cannot_undo_a_destruction_that_was_killed_an
     await root.destroy_before(archive_id, 2)
     with pytest.raises(HTTPError, match="400"):
         vault.request("POST", config, {"min_decryption_version": 1})
+
+
+async def test_a_backup_from_after_a_rotation_opens_the_keyrings_before_and_after_the_destruction(
+    vault: VaultServer,
+) -> None:
+    root, bucket = VaultRootKey(VaultAddress(vault.address, token=vault.token)), MemoryBucket()
+    keyrings = Keyrings(bucket.open(), archive_id := secrets.token_hex(16), root)
+    await keyrings.create()
+    vault.request(
+        "POST", f"transit/keys/sluice-{archive_id}/config", {"exportable": True, "allow_plaintext_backup": True}
+    )
+
+    def back_up(prefix: str) -> Keyrings:
+        backup = vault.request("GET", f"transit/backup/sluice-{archive_id}")["data"]["backup"]
+        vault.request("POST", f"transit/restore/{prefix}-{archive_id}", {"backup": backup})
+        return Keyrings(bucket.open(), archive_id, VaultRootKey(VaultAddress(vault.address, prefix, token=vault.token)))
+
+    before, version, after = back_up("before"), await root.rotate(archive_id), back_up("after")
+    keys = await keyrings.ensure(["t"], ["2027-01-30"])
+    assert await before.get(keys) == await after.get(keys) == keys
+    await keyrings.destroy_versions(version)
+    assert await after.list_keys() == list(keys)
+    with pytest.raises(ArchiveKeyError):
+        await before.list_keys()
 
 
 async def test_a_wrong_token_or_mount_is_named_with_its_remedy(vault: VaultServer) -> None:

@@ -70,7 +70,7 @@ async def write_example(bucket, vault):
     await archive.erase(ORDERS, b"eve")
     while catalog.amendments.count < 65:
         await catalog.amend(replace(catalog.amendments.expiry, keep=f"{catalog.amendments.count + 336}d"))
-    await keyrings.rewrap()
+    await keyrings.rewrap()  # in release 0.3.0, this also rotated the transit key
 
 
 @pytest.fixture
@@ -138,7 +138,7 @@ async def test_sluice_goes_on_writing_to_it(bucket, vault):
     await remove_key(repository, b"bob", "2027-03-01")
     while catalog.amendments.count < 129:  # the next sum is made of the released one
         await catalog.amend(replace(catalog.amendments.expiry, keep=f"{catalog.amendments.count + 400}d"))
-    await repository.keyrings.rewrap()
+    await repository.keyrings.destroy_versions(await vault.rotate(repository.identity.archive_id))
     assert await read_archived(await archive.reopen(), ORDERS, 0) == [*RECORDS[1:], new]
     assert read_independently(bucket, vault) == [*RECORDS[1:], new]
     assert (await verify_archive(await archive.reopen())).findings == []

@@ -17,6 +17,7 @@ from sluice.archive.keyrings import CACHE_MS, Keyrings
 from sluice.archive.root_keys import RootKey, SecretRootKey, compute_fingerprint
 from sluice.archive.store import DAY_MS, BucketLock
 from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.following import format_key_day
 from tests.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 
 NOON = int(datetime(2027, 1, 30, 12, tzinfo=UTC).timestamp()) * 1000
@@ -176,6 +177,70 @@ async def test_keyrings_and_amendments_stay_locked_as_long_as_what_they_open() -
     assert await read_lock("keys/2027-01") == held
 
 
+async def test_new_keyrings_stay_under_the_version_in_use_until_all_move_to_another() -> None:
+    archive = await ArchiveWithKeys(vault := MemoryVault()).begin()
+    backup = MemoryVault(versions={archive.archive_id: dict(vault.versions[archive.archive_id])})
+    await vault.rotate(archive.archive_id)
+    keys = await archive.open().ensure(["new"], [KEPT.day, "2027-02-01"])
+    await archive.open().drop([GONE])
+    assert await archive.open(backup).get(keys) == keys
+    await archive.open().rewrap(2)
+    with pytest.raises(ArchiveKeyError):
+        await archive.open(backup).get(keys)
+
+
+async def test_only_the_last_used_keyrings_stay_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("sluice.archive.keyrings.CACHED_KEYS", 30)
+    archive, topics = await ArchiveWithKeys().begin(), [f"topic-{number}" for number in range(10)]
+    keyrings = archive.open()
+    keys = await keyrings.ensure(topics, [f"2027-{month:02}-01" for month in range(2, 13)])
+    assert await keyrings.get(keys) == keys
+    assert await keyrings.list_keys(topics[:1], "2027-03-01", "2027-04-01") == sorted(keys)[1:3]
+    assert sum(len(ring.keys) for _, ring in keyrings._cache.values()) == 30 + 1
+    await keyrings.drop([first := min(keys)])
+    await keyrings.get(keys.keys() - {first})
+    archive.bucket.lose("keys/2027-02/0000000002")
+    with pytest.raises(DamagedArchiveError, match="is missing"):  # although that keyring has left the memory
+        await keyrings.get([first])
+
+
+@pytest.mark.parametrize("make_root", [MemoryVault, make_root_key])
+@pytest.mark.parametrize("lock", [None, BucketLock("Compliance", 20 * DAY_MS)])
+async def test_expired_months_leave_the_index_and_the_bucket(
+    make_root: Callable[[], RootKey], lock: BucketLock | None
+) -> None:
+    archive = await ArchiveWithKeys(make_root(), lock).begin()
+    keyrings, reader = archive.open(), archive.open()
+    held = await keyrings.ensure(["held"], ["2027-02-01"])
+    await reader.get([GONE])
+    for _ in range(36):
+        archive.now += 10 * DAY_MS
+        await keyrings.ensure(["t"], [format_key_day(archive.now)])
+        await keyrings.drop_expired(format_key_day(archive.now - 20 * DAY_MS), {"held": "2027-02-01"})
+        await keyrings.delete_former()
+        await keyrings.rewrap(await archive.root.rotate(archive.archive_id))
+    folders = {name.split("/")[1] for name in await archive.store.list("keys")}
+    assert {"index", "2027-02", "2028-01"} <= folders <= {"index", "2027-02", "2027-11", "2027-12", "2028-01"}
+    index = await keyrings._read_index()
+    assert index.months | index.expired == folders - {"index"}
+    assert await reader.get(held) == held
+    with pytest.raises(ArchiveKeyError, match="was destroyed"):
+        await reader.get([GONE])
+    assert await keyrings.destroy_former([GONE]) is None
+
+
+async def test_a_day_that_is_written_again_each_night_leaves_few_dropped_keys_behind() -> None:
+    archive, key = await ArchiveWithKeys().begin(), GONE
+    keyrings = archive.open()
+    for _ in range(20):
+        old, key = key, (await keyrings.replace([key]))[key]
+        await keyrings.drop([old])
+        await keyrings.delete_former()
+    assert list((await keyrings._read("2027-01")).dropped) == [old]
+    with pytest.raises(ArchiveKeyError, match="was destroyed"):
+        await keyrings.get([GONE])
+
+
 async def test_a_destruction_that_is_killed_anywhere_loses_no_key_and_can_be_continued() -> None:
     async def kill() -> None:
         raise BucketUnreachableError("killed")
@@ -184,16 +249,17 @@ async def test_a_destruction_that_is_killed_anywhere_loses_no_key_and_can_be_con
         vault = MemoryVault()
         archive = await ArchiveWithKeys(vault, LOCK).begin()
         await archive.open().drop([GONE])
+        version = await vault.rotate(archive.archive_id)
         archive.interrupt(step, kill)
         try:
-            await archive.open().destroy_former([GONE])
+            await archive.open().destroy_versions(version)
             break
         except BucketUnreachableError:
             assert await archive.open().get([KEPT]) == {KEPT: archive.keys[KEPT]}
-        assert await archive.open().destroy_former([GONE]) is None
+        await archive.open().destroy_versions(version)
         assert 1 not in vault.versions[archive.archive_id]
         assert await archive.open().list_keys() == [KEPT]
-    assert step > 10
+    assert step > 8
 
 
 @pytest.mark.parametrize("make_root", [MemoryVault, make_root_key])
@@ -208,7 +274,8 @@ async def test_no_key_is_lost_when_a_writer_and_a_destruction_overtake_each_othe
     async def destroy(archive: ArchiveWithKeys) -> None:
         for topic in ("a", "b"):  # so that a slow writer's number is deleted, and free again
             await archive.open().ensure([topic], [KEPT.day])
-        await archive.open().destroy_former()
+        await archive.open().destroy_versions(await archive.root.rotate(archive.archive_id))
+        await archive.open().delete_former()
 
     first, second = (write, destroy) if slow == "writer" else (destroy, write)
     for step in itertools.count():

@@ -53,6 +53,7 @@ async def _rotate_in_vault(kube: Kube, archive: Archive, seconds: int) -> int:
     if archive.status.rotated != request:
         return _report_unfinished(archive)
     print(f"{archive.name}: all keyrings are under a new version of the transit key. {_FORMER_KEYRINGS}")
+    print("Back up Vault now: earlier backups open nothing of the archive.")
     return 0
 
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from sluice.api.duration import milliseconds
 from sluice.api.objects import key_of
+from sluice.archive.store import DAY_MS
 from sluice.engine.archive.scan import ArchiveScan
-from sluice.plan.archive.ceilings import TopicCeiling, find_ceilings
+from sluice.plan.archive.ceilings import SLACK_MS, TopicCeiling, find_ceilings
 from sluice.plan.archive.expiry import find_keep_in_force
+from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.key_destruction import KeyLifetime
 
 
 async def keep_ceilings(scan: ArchiveScan) -> None:
@@ -23,6 +26,19 @@ async def keep_ceilings(scan: ArchiveScan) -> None:
         await scan.store({"leftOutForAtMost": left_out or None, "beyondAtMost": beyond or None})
         for body in index.claiming(cluster.key, "Topic", sorted(changed)):
             scan.context.enqueue(key_of(body))
+    if ceilings and scan.repository.keyrings.root_key.can_destroy:
+        await _limit_key_lifetimes(scan, ceilings, keep)
+
+
+async def _limit_key_lifetimes(scan: ArchiveScan, ceilings: dict[str, TopicCeiling], keep: str) -> None:
+    """Note the ceilings in the keyrings, since the records may expire long after their Topic is deleted."""
+    last_day = format_key_day(scan.context.archives.read_clock_ms() + DAY_MS)
+    lifetimes = {
+        topic.topic_id: KeyLifetime(last_day, max(ceilings[topic.name].room_ms, milliseconds(keep)) + SLACK_MS)
+        for topic in await scan.repository.catalog.topics()
+        if topic.name in ceilings
+    }
+    await scan.repository.keyrings.limit_lifetimes(lifetimes)
 
 
 async def _find_broken(scan: ArchiveScan, ceilings: dict[str, TopicCeiling], refusals: dict[str, str]) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
@@ -15,6 +15,7 @@ from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.expiry import find_held_topics
 from sluice.engine.archive.maintenance import end_maintenance, run_maintenance
 from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.transit_key import find_due_time
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.steps import ReportingStep, Reports, StepReport
@@ -22,6 +23,7 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.archive.expiry import EXPIRY_SLACK, find_keep_in_force
 from sluice.plan.archive.following import find_open_day
 from sluice.plan.archive.health import read_time
+from sluice.plan.archive.key_destruction import UNHURRIED_MS
 from sluice.plan.archive.key_replacement import (
     KeyRequest,
     add_keep,
@@ -29,7 +31,7 @@ from sluice.plan.archive.key_replacement import (
     parse_key_request,
 )
 from sluice.plan.text import format_count
-from sluice.plan.times import format_time
+from sluice.plan.times import format_ms, format_time
 from sluice.plan.topic.requesters import NOT_RECORDED
 
 _ERASE: Final = "erase"
@@ -56,6 +58,7 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
             state = scan.archive.status.erasures or ArchiveErasures()
             wait = state.error or (state.after and f"Sluice removes erased records after {format_time(state.after)}")
             wait = wait or ("holds keep erased records in the bucket" if state.held else None)
+            wait = wait or await _describe_waiting_destruction(scan)
         except WaitingError as error:
             wait = error.message
         has_failed = (scan.archive.status.erasures or ArchiveErasures()).error is not None
@@ -95,7 +98,10 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
         else:
             if result is None:
                 return
-            kept = await _destroy_replaced_keys(scan)
+            hashes = {erased[number].erasure for number in numbers}
+            kept = await _destroy_replaced_keys(
+                scan, find_due_time(scan, hashes, state.after) if hashes else None, hashes
+            )
             held |= {number for number in numbers if any(place.topic_id in kept for place in erased[number].ends)}
             await (
                 store(after=None)
@@ -138,6 +144,13 @@ class LeakedKeysStep(ReportingStep[Archive, ArchiveScan]):
         return {scan.archive.key: StepReport(conditions=[condition])}
 
 
+async def _describe_waiting_destruction(scan: ArchiveScan) -> str | None:
+    _, destruction = await scan.repository.keyrings.read_destruction()
+    if destruction.start_ms is None or not destruction.erasures:
+        return None
+    return f"Sluice destroys the keys of erased records at {format_ms(destruction.start_ms)}. Back up Vault before then"
+
+
 async def _begin_replacement(scan: ArchiveScan, text: str) -> KeyReplacement:
     """Take the keys from the writer at once. The Job has to wait until the writer has left their days."""
     keyrings, now = scan.repository.keyrings, scan.context.clock().replace(microsecond=0)
@@ -156,11 +169,7 @@ async def _begin_replacement(scan: ArchiveScan, text: str) -> KeyReplacement:
         return await _complete_replacement(scan, state, message)
     names = _list_topic_names(scan, request, text)
     topic_ids = [topic.topic_id for topic in await scan.repository.catalog.topics() if topic.name in names]
-    keys = [
-        k
-        for k in await keyrings.list_keys()
-        if k.topic_id in topic_ids and request.first_day <= k.day <= request.last_day
-    ]
+    keys = await keyrings.list_keys(topic_ids, request.first_day, request.last_day)
     if not keys:
         message = f"{REPLACE_KEYS_ANNOTATION}: {text} names no key that the archive has: correct the name or the days"
         raise UserError(Reason.INVALID_SPEC, message)
@@ -200,7 +209,7 @@ async def _advance_replacement(scan: ArchiveScan, state: KeyReplacement) -> KeyR
     else:
         if result is None:
             return state
-        await _destroy_replaced_keys(scan)
+        await _destroy_replaced_keys(scan, scan.context.archives.read_clock_ms() + UNHURRIED_MS)
         last_written = min(now, datetime.fromisoformat(state.last_day).replace(tzinfo=UTC))
         gone = format_time(add_keep(last_written + EXPIRY_SLACK, find_keep_in_force(scan.archive)))
         message = (
@@ -263,14 +272,20 @@ async def _end_job(scan: ArchiveScan, task: str) -> None:
     await scan.store({"rewriting": None})
 
 
-async def _destroy_replaced_keys(scan: ArchiveScan) -> Mapping[str, str]:
-    """Destroy the keys whose chunks were written again, unless they open erased records of the held topics returned."""
+async def _destroy_replaced_keys(
+    scan: ArchiveScan, due_ms: int | None, erasures: Collection[str] = ()
+) -> Mapping[str, str]:
+    """Destroy the keys whose chunks were written again, unless they open erased records of the held topics returned.
+
+    With a key manager, that is only scheduled for ``due_ms``.
+    """
     catalog, keyrings = scan.repository.catalog, scan.repository.keyrings
     await catalog.refresh()
     held = await find_held_topics(scan)
     await keyrings.drop([r.key for r in catalog.amendments.replaced if not (r.erasures and r.key.topic_id in held)])
     if keyrings.root_key.can_destroy:
-        await keyrings.destroy_former()
+        if due_ms is not None:
+            await keyrings.schedule_destruction(due_ms, erasures)
     else:
         with suppress(BucketRefusedError):  # the daily deletion and each Erasure try again, and report it
             await keyrings.delete_former()

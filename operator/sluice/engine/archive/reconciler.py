@@ -9,7 +9,7 @@ from typing import Final
 from sluice.api.objects import Archive, Key, cluster_key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
-from sluice.engine.archive import bucket, upkeep
+from sluice.engine.archive import bucket, transit_key, upkeep
 from sluice.engine.archive.ceilings import keep_ceilings
 from sluice.engine.archive.expiry import ExpiryStep, LockStep
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
@@ -43,6 +43,7 @@ class ArchiveReconciler:
         self._writers = ArchiveWriters(context)
         self._status = ArchiveStatusWriter(context)
         self._steps: Sequence[AnyStep[ArchiveScan]] = (
+            transit_key.measure_rotation,
             bucket.check_spec,
             bucket.open_archive,
             self._status.note_last_commit,
@@ -62,6 +63,7 @@ class ArchiveReconciler:
             upkeep.audit_last_commit,
             ArchiveGaps(),
             end_finished_rewrite,
+            transit_key.destroy_dropped_keys,
             ErasedRecordsStep(),
             LeakedKeysStep(),
             ExpiryStep(),

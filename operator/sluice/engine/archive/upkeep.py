@@ -5,6 +5,7 @@ from __future__ import annotations
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.transit_key import rotate_on_request
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.times import format_ms
 
@@ -17,12 +18,14 @@ async def rotate_root_key(scan: ArchiveScan) -> None:
     is_requested = bool(request) and request != archive.status.rotated
     if before == root and not is_requested:
         return
-    if is_requested or before is not None or await keyrings.list_roots() != {root}:
-        version = await keyrings.rewrap()
-        new = f"version {version} of the transit key" if is_requested else f"the root key {root}"
-        message = f"all keyrings are under {new}. {await _delete_former_keyrings(scan)}"
-        who = archive.annotations.get(ASKED_BY[ROTATE_ANNOTATION]) if is_requested else None
-        detail = {"message": message, "archiveId": archive.status.archive_id, **({"by": who} if who else {})}
+    if request and is_requested:
+        version = await rotate_on_request(scan, request, archive.annotations.get(ASKED_BY[ROTATE_ANNOTATION]))
+        message = f"all keyrings are under version {version} of the transit key. {await _delete_former_keyrings(scan)}"
+        scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
+    elif before is not None or await keyrings.list_roots() != {root}:
+        await keyrings.rewrap()
+        message = f"all keyrings are under the root key {root}. {await _delete_former_keyrings(scan)}"
+        detail = {"message": message, "archiveId": archive.status.archive_id}
         await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, detail, f"{archive.generation}/{request}"))
         scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
     await scan.store({"rootKey": root, "rotated": request or archive.status.rotated})

@@ -175,7 +175,12 @@ class ErasureArchives:
             return tell(None)
         if are_removed(numbers, archive.status.erasures):
             if repository.keyrings.root_key.can_destroy:
-                return tell(now, destroyed=True)
+                _, destruction = await repository.keyrings.read_destruction()
+                if destruction.due_ms is None or self._id not in destruction.erasures:
+                    return tell(now, destroyed=True)
+                date = max(filter(None, (one.unreadable_from, read_time(destruction.due_ms))))
+                late = "it hasn't destroyed their keys in time. See its condition Ready"
+                return tell(date) if now <= date else tell(None, late)
             try:
                 until = await repository.keyrings.destroy_former(_list_former_keys(amendments, numbers[-1]))
             except BucketRefusedError:

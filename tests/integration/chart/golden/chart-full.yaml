@@ -2033,6 +2033,17 @@ spec:
         description: Topics are left out, offsets were missed, or a verification has failed. The Archive's condition {{ $labels.type
           }} has the details.
         runbook_url: https://docs.example/runbooks/SluiceArchiveIncomplete.md
+    - alert: SluiceArchiveKeyRotated
+      expr: 'time() - max by (namespace, name) (sluice_archive_key_rotation_timestamp_seconds) < 86400
+
+        '
+      labels:
+        severity: warning
+      annotations:
+        summary: Archive {{ $labels.namespace }}/{{ $labels.name }} needs a new backup of Vault
+        description: Its root key got a new version {{ $value | humanizeDuration }} ago. Once the keyrings are under that
+          version, earlier backups of Vault open nothing of the archive. This alert ends a day after the rotation.
+        runbook_url: https://docs.example/runbooks/SluiceArchiveKeyRotated.md
     - alert: SluiceReplayFailed
       expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\

@@ -442,6 +442,21 @@ tests:
         exp_samples:
           - labels: '{severity="warning", name="main", reason="TopicsLeftOut"}'
             value: 1
+  - name: 'the root key of an archive is rotated'
+    interval: 4m
+    input_series:
+      - series: 'sluice_archive_key_rotation_timestamp_seconds{namespace="demo",name="main"}'
+        values: '-86000x10'
+      - series: 'sluice_archive_key_rotation_timestamp_seconds{namespace="demo",name="well"}'
+        values: '-90000x10'
+    promql_expr_test:
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceArchiveKeyRotated", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", name="main"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceArchiveKeyRotated", alertstate="firing"})
+        eval_time: 20m
   - name: 'a certificate ends soon'
     interval: 1m
     input_series:

@@ -8,6 +8,7 @@ from tests.simulation.subjects.archives.retention import ArchiveRetention
 from tests.simulation.subjects.archives.revocations import ArchivedRevocations
 from tests.simulation.subjects.archives.secrecy import ArchiveSecrecy
 from tests.simulation.subjects.archives.storage import ArchiveStorage, StorageFaults
+from tests.simulation.subjects.archives.vault_backups import VaultBackups
 
 __all__ = [
     "ArchiveContents",
@@ -19,4 +20,5 @@ __all__ = [
     "ArchivedRevocations",
     "Disasters",
     "StorageFaults",
+    "VaultBackups",
 ]

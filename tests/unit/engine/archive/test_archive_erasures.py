@@ -88,6 +88,11 @@ async def finish_day(world):
     await go_on(world, hours=13)
 
 
+async def await_destruction(world):
+    """With Vault, keys are destroyed up to a day after their Job, so that a backup of Vault can come before."""
+    await go_on(world, hours=24)
+
+
 async def list_open(world):
     return [await can_open(world, chunk) for chunk in world.chunks]
 
@@ -106,6 +111,9 @@ async def test_the_key_is_hidden_at_once_with_tombstones_and_late_records_and_un
     await go_on(world, hours=11)
     assert await list_open(world) == [True] * 3, "the writer still uses today's key"
     await go_on(world, hours=2)
+    waiting = await follow(world, key)
+    assert (waiting.get("destroyed", False), waiting["unreadableFrom"]) == (False, f"{promised:%FT%TZ}")
+    await go_on(world, seconds=(promised - world.now).total_seconds() - 7200)
     assert await list_open(world) == [False] * 3
     assert await read_values(world, world.live) == [b"bob", b"a new consent"]
     assert (await follow(world, key))["destroyed"]
@@ -181,7 +189,7 @@ async def test_a_hold_refuses_it_and_a_later_one_takes_its_date_until_the_releas
     assert await list_open(world) == [True]
     world.delete(hold)
     assert "unreadableFrom" in await follow(world, key)
-    await pass_days(world, 1)
+    await pass_days(world, 2)
     await follow(world, key)
     assert (read_phase(world, key), await list_open(world)) == ("Erased", [False])
 
@@ -257,6 +265,7 @@ async def test_a_record_that_has_just_expired_is_unreadable_by_the_certificates_
     await world.writer.catalog.amend(ArchiveExpiry((await commit(world)).number))
     await world.writer.erase(orders, KEY)
     await finish_day(world)
+    await await_destruction(world)
     assert await list_open(world) == [False]
 
 
@@ -283,6 +292,7 @@ async def test_each_certificate_excepts_a_pack_whose_record_no_commit_has():
     world.chunks += await leave_uncommitted_pack(world.writer, world.live)
     key = await erase(world)
     await finish_day(world)
+    await await_destruction(world)
     assert (await follow(world, key))["destroyed"]
     assert await list_open(world) == [False, True]
     first, last = (one["message"] for one in list_certificates(world))
@@ -329,6 +339,7 @@ async def test_the_operator_may_die_after_any_write_of_an_erasure_and_its_job_to
         await run_to_end(world, key)
         await go_on(world, minutes=1)
         await go_on(world, days=1)
+        await await_destruction(world)
         await follow(world, key)
         assert (read_phase(world, key), await list_open(world)) == ("Erased", [False]), writes
         assert await read_values(world, world.earlier) == [b"bob"]
@@ -434,6 +445,7 @@ async def test_the_key_of_a_past_day_is_replaced_at_once_and_the_status_says_how
     ask_for_keys(world, f"topic orders {world.chunks[0].key.day} # INC-7")
     await go_on(world, minutes=1)
     await go_on(world, minutes=1)
+    await await_destruction(world)
     assert await list_open(world) == [False, True]
     assert await read_values(world, world.orders) == [b"yesterday", b"today"]
     until = datetime.fromisoformat(world.chunks[0].key.day) + timedelta(days=14)
@@ -462,6 +474,7 @@ async def test_a_replays_keys_are_taken_from_the_writer_at_once_and_todays_recor
     ]
     assert world.condition(ARCHIVE, "KeysReplaced") == ("False", "Progressing")
     await go_on(world, hours=13)
+    await await_destruction(world)
     assert await list_open(world) == [False, False]
     await assert_sound(world)
 
@@ -481,6 +494,7 @@ async def test_keys_of_a_second_leak_are_taken_from_the_writer_while_the_first_w
     assert "new keys for a second request" in world.message(ARCHIVE, "KeysReplaced")
     await go_on(world, hours=13)
     await go_on(world, minutes=1)
+    await await_destruction(world)
     assert await list_open(world) == [False, False]
     assert world.condition(ARCHIVE, "KeysReplaced") == ("True", "Applied")
     assert [one["request"] for one in world.read_facts() if one["fact"] == "ArchiveKeysReplaced"] == [
@@ -497,6 +511,7 @@ async def test_new_keys_destroy_no_erased_record_of_a_held_topic():
     ask_for_keys(world, "topic orders")
     await finish_day(world)
     await go_on(world, minutes=1)
+    await await_destruction(world)
     assert await list_open(world) == [True, False]
 
 

@@ -113,7 +113,7 @@ async def test_a_hold_keeps_and_locks_all_incarnations_of_its_topic_and_no_other
     world.delete(hold)
     world.remove_acls(acls if by == "acl" else [])
     await pass_days(world, 1)
-    assert not await can_open(world, chunks[0])
+    assert await read_values(world, orders) == []
     assert "locks keep expired objects" in world.message(ARCHIVE, ON_TIME)
     await pass_days(world, 7)
     assert not list_objects(world, "packs")

@@ -1,0 +1,101 @@
+"""The contents of a keyring, their JSON, and the changes to them. `Keyrings` stores them."""
+
+from __future__ import annotations
+
+import base64
+import json
+import secrets
+import sys
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+
+from sluice.archive.root_keys import WrappedKey
+from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.key_destruction import KeyDestruction, KeyLifetime
+
+UNWRITTEN = WrappedKey("", 0, "")
+
+
+@dataclass(frozen=True)
+class Keyring:
+    """``dropped`` has the number of the first keyring without each key.
+
+    In the index, keys have no topic and no day. The other fields are only in the index:
+
+    Attributes:
+        months: those that may have a keyring. The ``filled`` ones are known to have one.
+        expired: former ``months`` without any key, whose keyrings are still to be deleted.
+        lifetimes: by topic id, those that an ``atMost`` demands.
+    """
+
+    number: int = 0
+    wrapped: WrappedKey = UNWRITTEN
+    keys: Mapping[KeyId, bytes] = field(default_factory=dict, repr=False)
+    dropped: Mapping[KeyId, int] = field(default_factory=dict)
+    months: frozenset[str] = frozenset()
+    filled: frozenset[str] = frozenset()
+    expired: frozenset[str] = frozenset()
+    destruction: KeyDestruction = field(default_factory=KeyDestruction)
+    lifetimes: Mapping[str, KeyLifetime] = field(default_factory=dict)
+
+    def has_dropped(self, key_id: KeyId) -> bool:
+        """Whether a key that it lacks was dropped. Of a day's dropped keys, it may remember only the last."""
+        return any(other[:2] == key_id[:2] and other.number >= key_id.number for other in self.dropped)
+
+
+def add_keys(least: list[KeyId], ring: Keyring) -> Keyring:
+    """Add keys, unless their topic and day have one with that number or a higher one. No id is used twice."""
+    present = {key_id[:2]: key_id.number for key_id in sorted(ring.keys)}
+    dropped = {key_id[:2]: key_id.number for key_id in sorted(ring.dropped)}
+    added = {
+        key_id._replace(number=max(key_id.number, dropped.get(key_id[:2], 0) + 1)): secrets.token_bytes(32)
+        for key_id in least
+        if present.get(key_id[:2], 0) < key_id.number
+    }
+    return replace(ring, keys={**ring.keys, **added})
+
+
+def drop_keys(unwanted: Collection[KeyId], oldest: int, ring: Keyring) -> Keyring:
+    """Remove keys. Keys that even the ``oldest`` stored keyring lacks are forgotten, except for each day's last."""
+    if not (gone := ring.keys.keys() & unwanted):
+        return ring
+    dropped = {**ring.dropped, **dict.fromkeys(gone, ring.number + 1)}
+    last = {key_id[:2]: key_id for key_id in sorted(dropped)}
+    return replace(
+        ring,
+        keys={key_id: key for key_id, key in ring.keys.items() if key_id not in gone},
+        dropped={key_id: first for key_id, first in dropped.items() if first > oldest or last[key_id[:2]] == key_id},
+    )
+
+
+def encode_keyring(ring: Keyring) -> bytes:
+    """The JSON that is sealed."""
+    version, due_ms, erasures = ring.destruction
+    stored = {
+        "keys": [[*key_id, base64.b64encode(key).decode()] for key_id, key in ring.keys.items()],
+        "dropped": [[*key_id, number] for key_id, number in ring.dropped.items()],
+        "months": sorted(ring.months),
+        "filled": sorted(ring.filled),
+        "expired": sorted(ring.expired),
+        "destruction": [version, due_ms, sorted(erasures)],
+        "lifetimes": [[topic_id, *lifetime] for topic_id, lifetime in ring.lifetimes.items()],
+    }
+    return json.dumps(stored).encode()
+
+
+def decode_keyring(number: int, wrapped: WrappedKey, data: bytes) -> Keyring:
+    """The reverse of `encode_keyring`."""
+    stored, share = json.loads(data), sys.intern
+    # Release 0.3.0 doesn't tell whether it has destroyed all keys that it has dropped.
+    version, due_ms, erasures = stored.get("destruction", (wrapped.version, None, ()))
+    return Keyring(
+        number,
+        wrapped,
+        {KeyId(share(topic), share(day), n): base64.b64decode(key) for topic, day, n, key in stored["keys"]},
+        {KeyId(share(topic), share(day), n): first_without for topic, day, n, first_without in stored["dropped"]},
+        frozenset(stored["months"]),
+        frozenset(stored["filled"]),
+        frozenset(stored.get("expired", ())),
+        KeyDestruction(version, due_ms, frozenset(erasures)),
+        {topic_id: KeyLifetime(*lifetime) for topic_id, *lifetime in stored.get("lifetimes", ())},
+    )

@@ -1,0 +1,99 @@
+"""When the versions of a transit key are added and destroyed.
+
+Destroying a version spoils each backup of Vault that lacks the next one. So the next one is added as soon as a
+destruction is foreseen, and is used as late as the promised date allows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Final, NamedTuple
+
+from sluice.api.objects import Body
+from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.key_replacement import find_rewrite_time
+
+MARGIN_MS: Final = 2 * 3_600_000
+"""A destruction begins this long before it is due, so that a short outage breaks no promise."""
+UNHURRIED_MS: Final = 24 * 3_600_000 + MARGIN_MS
+"""The time until a destruction is due that has no promised date. A daily backup fits into it."""
+
+
+class KeyLifetime(NamedTuple):
+    """A topic's keys up to ``last_day`` have to be destroyed within ``longest_ms`` from the start of their day."""
+
+    last_day: str
+    longest_ms: int
+
+
+class KeyDestruction(NamedTuple):
+    """The dropped keys that the transit key still opens.
+
+    Attributes:
+        version: the highest version of the transit key that opens any of them, or 0 if none is left.
+        due_ms: when that version has to be gone. None if nothing demands it, as after a plain expiry.
+        erasures: the hashes of the Erasures' plans that wait for it.
+    """
+
+    version: int = 0
+    due_ms: int | None = None
+    erasures: frozenset[str] = frozenset()
+
+    @property
+    def start_ms(self) -> int | None:
+        """When the keyrings move to the next version."""
+        return None if self.due_ms is None else self.due_ms - MARGIN_MS
+
+    def schedule(self, due_ms: int | None, erasures: Iterable[str] = ()) -> KeyDestruction:
+        """The destruction that is also due by then, if there is anything to destroy."""
+        if due_ms is None or not self.version:
+            return self
+        return KeyDestruction(self.version, min(due_ms, self.due_ms or due_ms), self.erasures.union(erasures))
+
+
+def find_ceiling_deadline(keys: Iterable[KeyId], lifetimes: Mapping[str, KeyLifetime], now_ms: int) -> int | None:
+    """The time by which an ``atMost`` demands the destruction of these keys, or None."""
+    ends = [
+        _to_ms(datetime.fromisoformat(key.day).replace(tzinfo=UTC)) + lifetime.longest_ms
+        for key in keys
+        if (lifetime := lifetimes.get(key.topic_id)) and key.day <= lifetime.last_day
+    ]
+    # After a hold, the date has passed already. Spoiling the last backup wouldn't mend that.
+    return min((end if end > now_ms else now_ms + UNHURRIED_MS for end in ends), default=None)
+
+
+def find_erasure_deadline(
+    erasures: Iterable[Body], hashes: Collection[str], archive_id: str, rewrite: datetime, now: datetime
+) -> int:
+    """The time by which the keys have to be destroyed that the Job from ``rewrite`` on replaces for these Erasures.
+
+    That is the end of the Job's day, unless a certificate has an earlier date that can still be kept.
+    """
+    promised = [
+        datetime.fromisoformat(part["unreadableFrom"])
+        for status in (body.get("status") or {} for body in erasures)
+        if (status.get("plan") or {}).get("hash") in hashes
+        for part in status.get("archives") or ()
+        if part["archiveId"] == archive_id and "unreadableFrom" in part
+    ]
+    return _to_ms(min([find_rewrite_time(rewrite), *(date for date in promised if date > now)]))
+
+
+def plan_versions(in_use: int, destruction: KeyDestruction, erasure: tuple[datetime, int] | None) -> dict[int, int]:
+    """The versions that foreseen destructions need, each with the time from which the keyrings are under it.
+
+    ``erasure`` has the start of the next Job for erased records, and the time by which its keys have to be destroyed.
+    """
+    needed = {} if destruction.start_ms is None else {destruction.version + 1: destruction.start_ms}
+    if erasure is not None:
+        rewrite, due_ms = erasure
+        # The Job's keys are destroyed together with the waiting ones, unless those go before it has run.
+        is_separate = destruction.start_ms is not None and destruction.start_ms < _to_ms(rewrite)
+        version = max(needed, default=in_use + 1) + is_separate
+        needed[version] = min(due_ms - MARGIN_MS, needed.get(version, due_ms))
+    return needed
+
+
+def _to_ms(time: datetime) -> int:
+    return (time - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(milliseconds=1)
