@@ -12,24 +12,27 @@ import math
 import os
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
 from rich.console import Console
 
+from bench.archive.aged_histories import add_aged_histories
 from bench.archive.copies import SIZES, measure_copies, measure_tenfold
 from bench.archive.faults import USUAL_MIX, run_faults
 from bench.archive.following import measure_following
 from bench.archive.peer import build_peer
 from bench.archive.programs import ProgramCost
-from bench.archive.results import COPY_PARTS, compute_figures, list_missed, tabulate_costs
+from bench.archive.results import AT_LEAST, COPY_PARTS, compute_figures, list_missed, tabulate_costs
 from bench.archive.scene import ArchiveServers, start_servers
 from bench.archive.year import measure_year
 from bench.common import keep_part, print_figures
+from bench.simulation import histories
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "archive.json"
-PARTS: Final = (*COPY_PARTS, "tenfold", "year", "following", "faults")
+PARTS: Final = (*COPY_PARTS, "tenfold", "year", "following", "faults", histories.PART)
 """In this order, so that no deletion of a thousand partitions disturbs a comparison."""
 _PARTITIONS: Final = 1000
 _FOLLOWING_SECONDS: Final = 90
@@ -72,6 +75,7 @@ def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--peer-rounds", type=int, default=2, help="those by the peer; with 0 it isn't built")
     parser.add_argument("--seed", type=int, default=1, help="of the faults and their traffic")
     parser.add_argument("--output", type=Path, default=RESULTS)
+    histories.add_arguments(parser.add_argument_group(histories.PART), int(AT_LEAST["aged_histories"]))
     options = parser.parse_args(arguments)
     if (options.scale != 1 or not options.peer_rounds) and options.output == RESULTS:
         parser.error("--scale and --peer-rounds 0 need another --output: only whole measurements are kept")
@@ -87,9 +91,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if options.peer_rounds and set(chosen) & set(COPY_PARTS):
         build_peer()
     parts = _read_parts(options.output)
-    with start_servers() as servers:
+    with ExitStack() as stack:
+        servers = None
         for part in chosen:
             console.print(part)
+            if part == histories.PART:  # it needs no servers, and stores its own results
+                parts[part] = add_aged_histories(options)
+                continue
+            servers = servers or stack.enter_context(start_servers())
             began, load = time.monotonic(), round(os.getloadavg()[0], 2)
             parts[part] = measure_part(part, servers, options, console)
             parts[part] |= {"load_before": load, "minutes": round((time.monotonic() - began) / 60, 1)}

@@ -8,12 +8,15 @@ from typing import Any, Final
 
 from rich.table import Table
 
+from bench.simulation import histories
+
 AT_LEAST: Final = {
     "archive_vs_limit": 0.85,
     "archive_vs_oso": 2.2,
     "restore_vs_oso": 2.5,
     "restore_vs_replay": 0.7,
     "faults": 300,
+    "aged_histories": 500,
 }
 AT_MOST: Final = {
     "cpu_vs_oso": 0.33,
@@ -22,6 +25,7 @@ AT_MOST: Final = {
     "worker_rss_mb": 250,
     "plan_year_s": 5,
     "violations": 0,
+    "aged_violations": 0,
 }
 COPY_PARTS: Final = ("200 B", "1 kB")
 _SPEEDS: Final = {
@@ -79,6 +83,9 @@ def compute_figures(parts: MeasuredParts) -> dict[str, float]:
     if faults := parts.get("faults"):
         figures["faults"] = sum(faults["while_archiving"].values()) + sum(faults["while_restoring"].values())
         figures["violations"] = len(faults["violations"])
+    if aged := parts.get(histories.PART):
+        figures["aged_histories"] = aged["histories"]
+        figures["aged_violations"] = histories.count_violations(aged)
     return {name: round(value, 3) for name, value in figures.items()}
 
 

@@ -57,3 +57,9 @@ def test_a_restore_has_the_records_before_its_point_and_a_group_resumes_at_the_s
         {NEW: make_reads(restored, 1)},
     )
     assert [violation in text for text in found] == ([True] if violation else [])
+
+
+def test_too_few_histories_of_an_aged_archive_miss_their_goal_and_so_does_a_broken_promise():
+    figures = compute_figures({"histories": {"histories": 499, "violations": {"a promise": ["ages:1", "ages:2"]}}})
+    assert figures == {"aged_histories": 499, "aged_violations": 2}
+    assert list_missed(figures) == ["aged_histories", "aged_violations"]

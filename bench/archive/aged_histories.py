@@ -1,0 +1,20 @@
+"""Drawn histories of an archive that lives for three times ``keep``. Each run adds to those of earlier runs."""
+
+from __future__ import annotations
+
+import argparse
+from typing import Any, Final
+
+from bench.archive.results import compute_figures
+from bench.common import keep_part
+from bench.simulation import histories
+
+_SERIES: Final = histories.HistorySeries(1_000_001, 10, ("--theme", "ages"))
+
+
+def add_aged_histories(options: argparse.Namespace) -> dict[str, Any]:
+    """Draw histories, and store the total after every few of them, so that a run can be interrupted."""
+    total = _SERIES.read_total(options)
+    for _ in _SERIES.extend(total, options):
+        keep_part(options.output, histories.PART, compute_figures({histories.PART: total}), total)
+    return total
