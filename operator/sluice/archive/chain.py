@@ -8,7 +8,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.archive.documents import decode_amendment, decode_commit, encode_amendment, encode_commit, require_type
-from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError
+from sluice.archive.left_out_objects import add_ways_out
 from sluice.archive.sealing import RESTORE_OBJECT, SealedObjects, parsing
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.amendments import Amendment, Amendments
@@ -87,12 +88,20 @@ async def find_last_link(store: ObjectStore, folder: str, known: int) -> int:
             return last
 
 
+async def _fetch_last(objects: SealedObjects, name: str) -> bytes | None:
+    try:
+        return await objects.fetch(name)
+    except (DamagedArchiveError, ArchiveKeyError) as error:
+        add_ways_out(error, name)
+        raise
+
+
 async def _fetch_head(objects: SealedObjects, folder: str, known: int) -> tuple[int, bytes] | None:
     last = await find_last_link(objects.store, folder, known)
     if last == 0:
         return None
     name = f"{folder}/{last:020}"
-    if (data := await objects.fetch(name)) is None:
+    if (data := await _fetch_last(objects, name)) is None:
         raise DamagedArchiveError(
             f"the archive's {folder} were cut off: the object {name} existed, and is gone with all after it; "
             "copy them back from earlier versions or a replica of the bucket"
@@ -190,6 +199,7 @@ class CommitChain:
             least = self._known or 0
         head = await _fetch_head(objects, "commits", max(least, known))
         while first_time and (summarized := await list_next_link(objects.store, "summaries/1", head[0] if head else 0)):
+            await _fetch_last(objects, summary_name(1, summarized))  # only an authentic one proves anything
             head = await _fetch_head(objects, "commits", summarized)
         self._known = max(self._known or 0, head[0] if head else 0)
         return self.decode(*head) if head else None

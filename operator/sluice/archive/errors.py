@@ -6,6 +6,9 @@ from __future__ import annotations
 class ArchiveError(Exception):
     """The archive can't be read or written."""
 
+    blocking_object: str | None = None
+    """An object that doesn't decrypt, and without which the archive may be readable."""
+
 
 class BucketUnreachableError(ArchiveError):
     """The bucket didn't answer, or failed. A write may have taken effect."""

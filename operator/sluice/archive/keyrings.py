@@ -28,10 +28,10 @@ from sluice.archive.errors import (
 )
 from sluice.archive.identity import IDENTITY_NAME, is_unfinished
 from sluice.archive.keyring_contents import Keyring, add_keys, decode_keyring, drop_keys, encode_keyring
+from sluice.archive.left_out_objects import add_ways_out
 from sluice.archive.root_keys import RootKey, WrappedKey, decrypt_text, encrypt_to_text
 from sluice.archive.store import DAY_MS, ObjectStore, read_clock_ms
 from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.following import format_key_day
 from sluice.plan.archive.key_destruction import KeyDestruction, KeyLifetime, find_ceiling_deadline
 
 INDEX = "index"
@@ -54,6 +54,19 @@ class Keyrings:
         self._cache: dict[str, tuple[int, Keyring]] = {}
         self._highest: dict[str, int] = {}
         self._locked: dict[str, int] = {}
+
+    def with_store(self, store: ObjectStore) -> Keyrings:
+        """The same archive's keyrings, as this store has them."""
+        return Keyrings(store, self._archive_id, self.root_key, self._clock)
+
+    async def is_intact(self, name: str) -> bool:
+        """Whether the root key opens the keyring with this object name."""
+        _, folder, number = name.split("/")
+        try:
+            await self._open(folder, int(number))
+        except (ArchiveKeyError, DamagedArchiveError):
+            return False
+        return True
 
     async def create(self) -> None:
         """Create the first index key of a new archive. An archive that has one is left as it is."""
@@ -138,7 +151,8 @@ class Keyrings:
 
     async def drop_expired(self, first_day: str, kept: Mapping[str, str]) -> None:
         """Drop the keys before ``first_day``, or before their topic's day in ``kept``. Forget months without keys."""
-        empty, past = set(), min(first_day, format_key_day(self._clock() - DAY_MS))[:7]
+        yesterday = datetime.fromtimestamp((self._clock() - DAY_MS) // 1000, UTC)
+        empty, past = set(), min(first_day[:7], f"{yesterday:%Y-%m}")
         for month in sorted(month for month in (await self._read_index()).months if month <= first_day[:7]):
             keys = (await self._read(month)).keys
             await self.drop(expired := [key for key in keys if key.day < kept.get(key.topic_id, first_day)])
@@ -319,8 +333,11 @@ class Keyrings:
             try:
                 ring = await self._open(folder, number)
                 break
-            except (ArchiveKeyError, DamagedArchiveError):
-                if max(await self._list_numbers(folder), default=0) <= number:  # or else it was destroyed meanwhile
+            except (ArchiveKeyError, DamagedArchiveError) as error:
+                numbers = await self._list_numbers(folder)
+                if max(numbers, default=0) <= number:  # or else it was destroyed meanwhile
+                    if await self._opens_another(folder, [former for former in numbers if former < number]):
+                        add_ways_out(error, _name(folder, number))
                     raise
         if number < highest:
             if folder == INDEX or folder in (await self._read_index()).months:
@@ -328,6 +345,14 @@ class Keyrings:
             ring = Keyring()  # the month has expired
         self._remember(folder, ring)
         return ring
+
+    async def _opens_another(self, folder: str, numbers: list[int]) -> bool:
+        """Whether the root key opens one of these keyrings, or the index. If not, it may be the wrong key."""
+        index = [] if folder == INDEX else [_name(INDEX, (await self._read_index()).number)]
+        for name in (*index, *(_name(folder, number) for number in reversed(numbers[-ATTEMPTS:]))):
+            if await self.is_intact(name):
+                return True
+        return False
 
     def _remember(self, folder: str, ring: Keyring) -> None:
         self._cache.pop(folder, None)
@@ -342,7 +367,7 @@ class Keyrings:
     async def _open(self, folder: str, number: int) -> Keyring:
         name = _name(folder, number)
         stored = None
-        with suppress(ValueError):
+        with suppress(ValueError, RecursionError):
             stored = json.loads(await self._store.get_oldest(name) or b"")
         match stored:
             case {"root": str(root), "version": int(version), "text": str(text), "sealed": str(sealed)}:

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
 from sluice.archive.catalog import Catalog, OffsetRanges
 from sluice.archive.erased_keys import remove_erased
-from sluice.archive.errors import DamagedArchiveError, ForeignBucketError
+from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, ForeignBucketError
 from sluice.archive.identity import IDENTITY_NAME, ArchiveIdentity, create_identity, read_identity
 from sluice.archive.keyrings import Keyrings
+from sluice.archive.left_out_objects import leave_out, select_numbered
 from sluice.archive.packs import describe_chunk, open_chunk
 from sluice.archive.root_keys import RootKey
+from sluice.archive.sealing import SealedObjects
 from sluice.archive.store import ObjectStore, read_clock_ms
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import CorruptBatchError
@@ -25,20 +27,36 @@ _READS_AT_ONCE: Final = 8
 class ArchiveRepository:
     """An archive's ``identity``, ``store``, ``keyrings`` and ``catalog``. Methods raise `ArchiveError`."""
 
-    def __init__(self, identity: ArchiveIdentity, store: ObjectStore, keyrings: Keyrings) -> None:
+    def __init__(
+        self, identity: ArchiveIdentity, store: ObjectStore, keyrings: Keyrings, left_out: tuple[str, ...] = ()
+    ) -> None:
         self.identity, self.store, self.keyrings = identity, store, keyrings
+        self.left_out = left_out
+        """The damaged objects without which it was opened."""
         self.catalog = Catalog(store, identity.archive_id, keyrings.index_keys)
 
     @classmethod
     async def open(
-        cls, store: ObjectStore, root_key: RootKey, clock: Callable[[], int] = read_clock_ms, *, refresh: bool = True
+        cls,
+        store: ObjectStore,
+        root_key: RootKey,
+        clock: Callable[[], int] = read_clock_ms,
+        *,
+        refresh: bool = True,
+        damaged: Iterable[str] = (),
     ) -> ArchiveRepository:
-        """Open an existing archive, writing nothing. Without ``refresh``, only its identity is read."""
+        """Open an existing archive, writing nothing. Without ``refresh``, only its identity is read.
+
+        Of the objects that ``damaged`` names, the keyrings, commits, amendments and summaries that don't decrypt are
+        left out. Then the archive can only be read.
+        """
         if (identity := await read_identity(store)) is None:
             raise ForeignBucketError(
                 f"{store.url} has no archive, since {IDENTITY_NAME} is missing; check the URL and its prefix"
             )
         repository = cls(identity, store, Keyrings(store, identity.archive_id, root_key, clock))
+        if named := select_numbered(damaged):
+            repository = await repository._leave_out_damaged(named)
         if refresh:
             await repository.catalog.refresh()
         return repository
@@ -50,6 +68,26 @@ class ArchiveRepository:
         """Create an archive in a bucket that `check_bucket` has accepted, or complete and open the one there."""
         await Keyrings(store, (await create_identity(store)).archive_id, root_key, clock).create()
         return await cls.open(store, root_key, clock)
+
+    def without(self, *names: str) -> ArchiveRepository:
+        """The archive as if it lacked these objects, for reading only. Its catalog isn't read yet."""
+        store = leave_out(self.store, names) if names else self.store
+        left_out = tuple(sorted((*self.left_out, *names)))
+        return ArchiveRepository(self.identity, store, self.keyrings.with_store(store), left_out)
+
+    async def _leave_out_damaged(self, named: Collection[str]) -> ArchiveRepository:
+        """A consent may outlive the damage, and must not make an intact amendment's erased keys come back."""
+        keyrings = {name for name in named if name.startswith("keys/")}
+        stored = {name for name in keyrings if await self.store.get_oldest(name) is not None}
+        repository = self.without(*[name for name in stored if not await self.keyrings.is_intact(name)])
+        objects = SealedObjects(self.store, self.identity.archive_id, await repository.keyrings.index_keys())
+        damaged = []
+        for name in {*named} - keyrings:
+            try:
+                await objects.fetch(name)
+            except (DamagedArchiveError, ArchiveKeyError):
+                damaged.append(name)
+        return repository.without(*damaged)
 
     async def read_stored(self, chunk: Chunk) -> memoryview:
         """A chunk's batches as they were stored, with erased records: for maintenance, never for readers."""

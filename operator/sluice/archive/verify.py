@@ -7,7 +7,7 @@ so a finding counts only if the archive has no new amendment afterwards.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -23,6 +23,7 @@ from sluice.archive.chain import (
     summary_name,
 )
 from sluice.archive.errors import (
+    ArchiveError,
     ArchiveKeyError,
     BucketUnreachableError,
     DamagedArchiveError,
@@ -42,6 +43,7 @@ from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, KeyId, P
 T = TypeVar("T")
 
 MOST_FINDINGS: Final = 1000
+_MOST_BLOCKING: Final = 100
 _FEWEST_COMMITS: Final = 4
 _MOST_COMMITS: Final = 64
 _PARTITIONS_AT_ONCE: Final = 16_000
@@ -132,15 +134,39 @@ async def verify_archive(
     Raises `ArchiveError` if the archive can't be checked: the bucket or the key manager fails, the index keys don't
     open, or the format is newer.
     """
-    fresh = ArchiveRepository(repository.identity, repository.store, repository.keyrings)
-    return await _Verifier(fresh, on_progress).run()
+    blocking = await _find_blocking_objects(repository)
+    return await _Verifier(repository.without(*blocking), on_progress, blocking).run()
+
+
+async def _find_blocking_objects(repository: ArchiveRepository) -> dict[str, str]:
+    """The last keyrings, commits, amendments and summaries that don't decrypt, with their errors."""
+    blocking: dict[str, str] = {}
+    suspect = None
+    while len(blocking) < _MOST_BLOCKING:
+        rest = repository.without(*blocking)
+        try:
+            await rest.catalog.refresh()
+            await rest.keyrings.list_roots()
+        except ArchiveError as error:
+            if (name := error.blocking_object) is not None:
+                if name == suspect:  # at the first attempt, its index key may have come a moment too late
+                    blocking[name] = str(error)
+                suspect = name
+                continue
+        return blocking  # the checks meet any other error again
+    raise DamagedArchiveError(f"at least {len(blocking)} objects don't decrypt. The last: {[*blocking.values()][-1]}")
 
 
 class _Verifier:
-    def __init__(self, repository: ArchiveRepository, on_progress: Callable[[ArchiveVerification], None]) -> None:
+    def __init__(
+        self,
+        repository: ArchiveRepository,
+        on_progress: Callable[[ArchiveVerification], None],
+        blocking: Mapping[str, str],
+    ) -> None:
         self._repository, self._catalog, self._store = repository, repository.catalog, repository.store
         self._on_progress = on_progress
-        self._result = ArchiveVerification()
+        self._result = ArchiveVerification(findings=[ArchiveFinding(*each) for each in blocking.items()])
         self._has_amendments = True
         self._large_reads = asyncio.Semaphore(_LARGE_AT_ONCE)
         self._open_blocks: dict[int, CommitSummary] = {}

@@ -74,7 +74,7 @@ async def test_a_changed_bit_in_any_object_is_found(archive):
         archive.bucket.damage(name, -8)
         result = await check(archive)
         assert any(name in finding.message for finding in result.findings), name
-        assert result.commits == 18
+        assert result.commits == (17 if name == f"commits/{18:020}" else 18)
         archive.bucket.damage(name, -8)
 
 

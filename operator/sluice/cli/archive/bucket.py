@@ -6,18 +6,19 @@ import asyncio
 import io
 import os
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Final
 
 from sluice.archive.errors import ArchiveError
+from sluice.archive.left_out_objects import describe_left_out, select_numbered
 from sluice.archive.maintenance import describe_verification
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, SecretRootKey, VaultAddress, VaultRootKey
 from sluice.archive.store import BucketAddress, open_store
 from sluice.archive.verify import verify_archive
 from sluice.cli.archive.commands import BucketFlags
-from sluice.cli.archive.terminal import print_note, show_progress
+from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_output
 from sluice.plan.browse.safe_text import escape_controls
@@ -40,12 +41,18 @@ _LOGINS: Final[dict[str, list[tuple[str, ...]]]] = {
 """By cloud, the sets of variables of which one is needed."""
 
 
-def run_on_bucket(url: str, flags: BucketFlags, work: BucketWork) -> int:
-    """Open the archive at a URL, and return the exit code of ``work``."""
+def run_on_bucket(url: str, flags: BucketFlags, work: BucketWork, damaged: Sequence[str] = ()) -> int:
+    """Open the archive at a URL, without those of the ``damaged`` objects that don't decrypt, and run ``work``."""
 
     async def open_and_work() -> int:
         address, root_key = _build_address(url, flags), _build_root_key(flags)
-        return await work(await ArchiveRepository.open(open_store(address), root_key, refresh=False))
+        repository = await ArchiveRepository.open(open_store(address), root_key, refresh=False, damaged=damaged)
+        for name in repository.left_out:
+            print_note(describe_left_out(name))
+        return await work(repository) or (INCOMPLETE if repository.left_out else 0)
+
+    if others := sorted({*damaged} - select_numbered(damaged)):
+        fail(f"--allow-missing {others[0]} names no keyring, commit, amendment or summary: copy the error's name", 2)
 
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")

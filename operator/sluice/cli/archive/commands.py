@@ -144,6 +144,10 @@ def read(
         ManifestFormat | None,
         typer.Option("--output", "-o", help="json is the same as --json; yaml prints a document for each entry."),
     ] = None,
+    allow_missing: Annotated[
+        list[str] | None,
+        typer.Option(metavar="OBJECT", help="Read without this object, if it doesn't decrypt. May be repeated."),
+    ] = None,
     root_key: RootKeyFiles = None,
     vault: VaultUrl = None,
     vault_mount: VaultMount = None,
@@ -156,7 +160,7 @@ def read(
     """Print an archive's topics, restore points or records, without Kubernetes and Kafka.
 
     Credentials come from the cloud's usual variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
-    Exit code 3 if the archive lacks a part of the range; standard error says which.
+    Exit code 3 if the archive lacks a part of the range, or an object was left out; standard error says which.
     """
     from sluice.cli.archive.bucket import run_on_bucket
     from sluice.cli.archive.reading import choose_reading
@@ -166,4 +170,4 @@ def read(
         raise typer.BadParameter("set either --json or -o yaml")
     form = "json" if as_json else output.value if output else None
     reading = choose_reading(topic, partition or [], start, end, points=points, output=form)
-    raise typer.Exit(run_on_bucket(url, flags, reading))
+    raise typer.Exit(run_on_bucket(url, flags, reading, allow_missing or ()))

@@ -12,7 +12,8 @@ from datetime import datetime
 from sluice.api.archive import TransitKeyVersion
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.journal.audit_entries import AuditEntry, AuditFact
-from sluice.plan.archive.key_destruction import find_erasure_deadline, plan_versions
+from sluice.plan.archive.key_destruction import plan_versions
+from sluice.plan.archive.key_replacement import find_erasure_deadline
 from sluice.plan.times import format_ms
 
 
@@ -27,7 +28,7 @@ async def measure_rotation(scan: ArchiveScan) -> None:
 def find_due_time(scan: ArchiveScan, hashes: Collection[str], rewrite: datetime) -> int:
     """The time by which the keys have to be destroyed that the Job from ``rewrite`` on replaces for these Erasures."""
     erasures, archive_id = scan.context.index.list("Erasure"), scan.repository.identity.archive_id
-    return find_erasure_deadline(erasures, hashes, archive_id, rewrite, scan.context.clock())
+    return int(find_erasure_deadline(erasures, hashes, archive_id, rewrite, scan.context.clock()).timestamp()) * 1000
 
 
 async def destroy_dropped_keys(scan: ArchiveScan) -> None:

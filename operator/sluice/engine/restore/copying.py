@@ -25,6 +25,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.deny_acls import EVERYBODY, topic_deny_acls
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.progress import find_outage
+from sluice.plan.restore.consent import list_allowed_objects
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.restore.progress import Positions, choose_next_ranges, list_bookmarks
 from sluice.plan.restore.targets import BATCH_LIMIT
@@ -116,7 +117,7 @@ class RestoreWorkers:
         """
         context, key, plan = self._context, current.cluster.key, record.plan
         archive = context.archives.find(key.namespace, name)
-        repository = await context.archives.open(archive)
+        repository = await context.archives.open(archive, list_allowed_objects(current.restore_from))
         if (found := repository.identity.archive_id) != plan.archive_id:
             raise block_restore(
                 f"{archive.key} leads to archive {found}, but the restore began with archive {plan.archive_id}."

@@ -11,6 +11,7 @@ from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
+from sluice.archive.left_out_objects import describe_left_out
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.copying import require_room
 from sluice.engine.restore.coverage import find_entry_for_holes, read_coverage
@@ -26,7 +27,7 @@ from sluice.plan.archive.following import is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
-from sluice.plan.restore.consent import ask_for_holes
+from sluice.plan.restore.consent import ask_for_holes, list_allowed_objects
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
 from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
 from sluice.plan.restore.reports import describe_sizes
@@ -78,7 +79,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     """
     context, cluster = current.context, current.cluster
     archive = context.archives.find(cluster.namespace, spec.archive.name)
-    repository = await context.archives.open(archive)
+    repository = await context.archives.open(archive, list_allowed_objects(spec))
     catalog, archive_id = repository.catalog, repository.identity.archive_id
     chosen, newest = await _find_points(current, spec, archive, archive_id, catalog)
     archived = {topic.topic_id for topic in newest.point.topics}
@@ -96,7 +97,14 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     plan = frozen_plan.make_restore_plan(
         archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, other_ids
     )
-    plan = replace(plan, warnings=[*plan.warnings, *_warn_of_archive(current, archive, catalog.head, coverage)])
+    plan = replace(
+        plan,
+        warnings=[
+            *map(describe_left_out, repository.left_out),
+            *plan.warnings,
+            *_warn_of_archive(current, archive, catalog.head, coverage),
+        ],
+    )
     names = [topic.name for topic in plan.topics]
     needed = _apply_policies(current, archive, names)
     if repeats := warn_of_restored_groups(find_at_most_once_topics(context, cluster, names) if plan.groups else ()):

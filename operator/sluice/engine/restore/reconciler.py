@@ -110,6 +110,8 @@ class ClusterRestores:
                 if record is not None and (stalled or reason in _PASSING):
                     message = f"{message.rstrip('.')}. {_WAYS_OUT}"
                 restore = restore and report_interruption(restore, message)
+                if restore is not None and isinstance(error, ArchiveError) and error.blocking_object:
+                    restore = restore.model_copy(update={"missing": [error.blocking_object]})
         if restore is not None and restore.phase is not (before and before.phase):
             is_bad = restore.phase in (RestorePhase.REFUSED, RestorePhase.ABANDONED)
             message = f"restore: {restore.phase.value}: {restore.message}"

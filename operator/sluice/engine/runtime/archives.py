@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from base64 import b64decode
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
@@ -15,7 +15,9 @@ from sluice.api.objects import Archive, InvalidSpecError, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.archive import errors
 from sluice.archive.access import ArchiveAccess
+from sluice.archive.chain import commit_name
 from sluice.archive.identity import is_unfinished, read_identity
+from sluice.archive.left_out_objects import select_numbered
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, VaultAddress
 from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
@@ -60,6 +62,7 @@ class _OpenArchive:
     repository: ArchiveRepository
     opened: datetime
     checked: datetime
+    damaged: frozenset[str]
 
 
 class OpenArchives:
@@ -70,6 +73,8 @@ class OpenArchives:
         self.open_store: Callable[[BucketAddress, BucketLock | None], ObjectStore] = open_store
         self.make_root_key: Callable[[ArchiveAccess], RootKey] = ArchiveAccess.make_root_key
         self._open: dict[Key, _OpenArchive] = {}
+        self._open_with_consent: dict[Key, _OpenArchive] = {}
+        """Those that a restore has opened without damaged objects. No other reader may get them."""
         self._locks: dict[Key, asyncio.Lock] = {}
         self._stores: dict[Key, tuple[tuple[BucketAddress, BucketLock | None], ObjectStore]] = {}
 
@@ -92,6 +97,7 @@ class OpenArchives:
     def forget(self, key: Key) -> None:
         """Drop the keys, the catalog and the store of an Archive."""
         self._open.pop(key, None)
+        self._open_with_consent.pop(key, None)
         self._locks.pop(key, None)
         self._stores.pop(key, None)
 
@@ -106,24 +112,32 @@ class OpenArchives:
         """The operator's time, as archives store it."""
         return int(self._context.clock().timestamp() * 1000)
 
-    async def open(self, archive: Archive) -> ArchiveRepository:
+    async def open(self, archive: Archive, damaged: Iterable[str] = ()) -> ArchiveRepository:
         """The archive in the bucket, with a refreshed catalog. It needs no cluster. Don't keep it for the next pass.
+
+        ``damaged`` is a restore's consent, as for `ArchiveRepository.open`.
 
         Raises:
             ArchiveError: it can't be read, or isn't what the Archive's status remembers.
         """
         async with self._locks.setdefault(archive.key, asyncio.Lock()):
-            now, known = self._context.clock(), self._open.pop(archive.key, None)
-            if known is not None and (known.uid != archive.uid or now - known.opened >= _REOPEN):
+            now, named = self._context.clock(), select_numbered(damaged)
+            if (other := self._open_with_consent.get(archive.key)) and now - other.opened >= _REOPEN:
+                del self._open_with_consent[archive.key]
+            opened = self._open_with_consent if named else self._open
+            known = opened.pop(archive.key, None)
+            if known is not None and (
+                (known.uid, known.damaged) != (archive.uid, named) or now - known.opened >= _REOPEN
+            ):
                 known = None
             if known is None or known.generation != archive.generation or now - known.checked >= _REREAD_SECRETS:
                 access = await self.read_access(archive)
                 if known is None or known.access != access:
-                    repository = await self._open_again(archive, access)
-                    known = _OpenArchive(archive.uid, archive.generation, access, repository, now, now)
+                    repository = await self._open_again(archive, access, named)
+                    known = _OpenArchive(archive.uid, archive.generation, access, repository, now, now, named)
                 known.generation, known.checked = archive.generation, now
             await known.repository.catalog.refresh()
-            self._open[archive.key] = known
+            opened[archive.key] = known
             return known.repository
 
     async def read_access(self, archive: Archive, *, for_pod: bool = False) -> ArchiveAccess:
@@ -161,7 +175,7 @@ class OpenArchives:
             )
         return BucketAddress(storage.url, storage.endpoint, storage.region, ca=ca, ambient_identity=True)
 
-    async def _open_again(self, archive: Archive, access: ArchiveAccess) -> ArchiveRepository:
+    async def _open_again(self, archive: Archive, access: ArchiveAccess, damaged: Iterable[str]) -> ArchiveRepository:
         store, status = self.get_store(archive, access), archive.status
         identity = await read_identity(store)
         if status.archive_id is not None and (identity is None or identity.archive_id != status.archive_id):
@@ -173,8 +187,12 @@ class OpenArchives:
         if identity is None or (status.archive_id is None and await is_unfinished(store)):
             raise NoArchiveError(f"{store.url} has no archive. If it should have one, correct the Archive's storage")
 
-        repository = await ArchiveRepository.open(store, self.make_root_key(access), self.read_clock_ms)
+        repository = await ArchiveRepository.open(
+            store, self.make_root_key(access), self.read_clock_ms, damaged=damaged
+        )
         seen, head = status.last_commit, repository.catalog.head
+        if seen is not None and commit_name(seen.number) in repository.left_out:
+            return repository
         if seen is not None and seen.number >= repository.catalog.amendments.expiry.first_commit:
             is_there = head is not None and head.number >= seen.number
             if not is_there or (await repository.catalog.read_commit(seen.number)).digest != seen.hash:

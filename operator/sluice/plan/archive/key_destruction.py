@@ -6,13 +6,11 @@ destruction is foreseen, and is used as late as the promised date allows.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple
 
-from sluice.api.objects import Body
 from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.key_replacement import find_rewrite_time
 
 MARGIN_MS: Final = 2 * 3_600_000
 """A destruction begins this long before it is due, so that a short outage breaks no promise."""
@@ -61,23 +59,6 @@ def find_ceiling_deadline(keys: Iterable[KeyId], lifetimes: Mapping[str, KeyLife
     ]
     # After a hold, the date has passed already. Spoiling the last backup wouldn't mend that.
     return min((end if end > now_ms else now_ms + UNHURRIED_MS for end in ends), default=None)
-
-
-def find_erasure_deadline(
-    erasures: Iterable[Body], hashes: Collection[str], archive_id: str, rewrite: datetime, now: datetime
-) -> int:
-    """The time by which the keys have to be destroyed that the Job from ``rewrite`` on replaces for these Erasures.
-
-    That is the end of the Job's day, unless a certificate has an earlier date that can still be kept.
-    """
-    promised = [
-        datetime.fromisoformat(part["unreadableFrom"])
-        for status in (body.get("status") or {} for body in erasures)
-        if (status.get("plan") or {}).get("hash") in hashes
-        for part in status.get("archives") or ()
-        if part["archiveId"] == archive_id and "unreadableFrom" in part
-    ]
-    return _to_ms(min([find_rewrite_time(rewrite), *(date for date in promised if date > now)]))
 
 
 def plan_versions(in_use: int, destruction: KeyDestruction, erasure: tuple[datetime, int] | None) -> dict[int, int]:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable
 from datetime import UTC, date, datetime, time, timedelta
 from typing import Final, NamedTuple
 
 from sluice.api.archive import REPLACE_KEYS_ANNOTATION
 from sluice.api.duration import milliseconds
-from sluice.api.objects import Archive
+from sluice.api.objects import Archive, Body
 from sluice.plan.archive.expiry import find_keep_in_force
 from sluice.plan.archive.following import WRITER_NOTICE
 
@@ -57,6 +58,23 @@ def promise_unreadable(archive: Archive, hidden_at: datetime) -> datetime:
     rewritten = find_rewrite_time(hidden_at + WRITER_NOTICE) + _DAY
     waits_for_lock = archive.spec.lock and not archive.spec.encryption.vault
     return add_keep(rewritten + _KEYS_AHEAD, find_keep_in_force(archive)) if waits_for_lock else rewritten
+
+
+def find_erasure_deadline(
+    erasures: Iterable[Body], hashes: Collection[str], archive_id: str, rewrite: datetime, now: datetime
+) -> datetime:
+    """The time by which the keys have to be destroyed that the Job from ``rewrite`` on replaces for these Erasures.
+
+    That is the end of the Job's day, unless a certificate has an earlier date that can still be kept.
+    """
+    promised = [
+        datetime.fromisoformat(part["unreadableFrom"])
+        for status in (body.get("status") or {} for body in erasures)
+        if (status.get("plan") or {}).get("hash") in hashes
+        for part in status.get("archives") or ()
+        if part["archiveId"] == archive_id and "unreadableFrom" in part
+    ]
+    return min([find_rewrite_time(rewrite), *(date for date in promised if date > now)])
 
 
 def add_keep(start: datetime, keep: str) -> datetime:

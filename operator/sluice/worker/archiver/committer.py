@@ -106,6 +106,7 @@ class WriterChain:
         try:
             await self._append(contents)
         except NameTakenError:
+            await self._chain.find_head(self.head.number)  # raises if no writer has made that object
             raise _explain_fencing(self.head.number + 1) from None
 
     async def _append(self, contents: ArchiveCommit) -> None:

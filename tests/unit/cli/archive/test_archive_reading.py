@@ -263,3 +263,15 @@ async def test_a_name_and_a_url_are_not_mistaken_for_each_other(archive):
     assert [result.exit_code for result in results] == [2, 2, 2]
     remedies = "is no URL", "--root-key is for a URL", "use: sluice archive read URL"
     assert all(remedy in result.stderr for remedy, result in zip(remedies, results, strict=True))
+
+
+async def test_an_added_object_stops_a_read_until_it_is_named_and_is_a_defect_for_verify(archive):
+    await fill(archive, archive.add_topic("orders"), 1)
+    archive.bucket.overwrite(name := f"amendments/{'9' * 20}", b"junk")
+    code, offsets, error = await read_offsets()
+    assert (code, offsets, "--allow-missing" in error) == (1, [], True)
+    code, offsets, error = await read_offsets(f"--allow-missing {name}")
+    assert (code, offsets, "erased or expired records may come back" in error) == (3, [0, 1], True)
+    assert (await read_offsets("--allow-missing amendments/"))[0] == 2
+    verified = await run(command="verify")
+    assert (verified.exit_code, name in verified.stdout, "has 1 defect" in verified.stdout) == (1, True, True)

@@ -172,3 +172,21 @@ async def test_the_status_in_the_record_has_only_the_fields_that_release_0_3_acc
         " records start_time completion_time warnings"
     )
     assert list(json.loads(restore_record.encode_record(record))["status"]) == released.split()
+
+
+@story
+async def test_objects_that_somebody_has_added_need_a_consent_that_names_them(world):
+    await archive_kafka(world)
+    await archive_more(world, b"c 2")
+    names = ["keys/index/9999999999", f"amendments/{'9' * 20}", f"commits/{'9' * 20}"]
+    for name in names:
+        world.bucket().overwrite(name, b"junk")
+    await lose_everything(world)
+    for given, name in enumerate(names, 1):
+        restore = await advance(world, 2)
+        assert (restore["phase"], restore["missing"], world.topic_names) == ("Pending", [name], set())
+        assert "spec.restoreFrom.allowMissing" in restore["message"]
+        allow(world, *names[:given])
+    restore = await advance(world)
+    assert (restore["phase"], list_values(world)[1][-1]) == ("Completed", b"c 2")
+    assert all(any(name in warning for warning in restore["warnings"]) for name in names)

@@ -278,6 +278,20 @@ async def test_it_refuses_another_kafka_also_one_that_takes_the_address_later(be
 
 
 @story
+async def test_it_names_the_way_out_if_something_else_has_the_name_of_its_next_commit(bench):
+    running = bench.start()
+    await bench.await_point()
+
+    async def add_junk(action, name):
+        if action == "create" and name.startswith("commits/"):
+            bench.bucket.overwrite(name, b"junk")
+
+    bench.bucket.before = add_junk
+    with pytest.raises(RefusedError, match=r"somebody else has added commits/\d+, delete it; if it is locked, copy"):
+        await running
+
+
+@story
 async def test_only_the_newest_timeline_is_written_and_it_begins_without_positions(bench):
     bench.kafka.produce("orders", 0, "one")
     bench.start()
