@@ -198,7 +198,9 @@ class ArchiveSpec(Model):
     )
     storage: ArchiveStorage = Field(description="The bucket.")
     encryption: ArchiveEncryption = Field(description="The root key. Without it, nobody can read the archive.")
-    keep: Duration = Field(description="How long records and restore points stay in the archive, such as `400d`.")
+    keep: Duration = Field(
+        description="How long records and restore points stay in the archive, such as `400d`. A record stays until the last restore point that has it expires."
+    )
     lock: ArchiveLock | None = Field(
         default=None,
         description="Locks each object for `keep`, in an S3 bucket with Object Lock. With `Compliance` nobody can delete it earlier; with `Governance`, users with a special right can.",
@@ -242,6 +244,21 @@ class VerificationStatus(Model):
     request: str | None = Field(default=None, description=f"Value of `{VERIFY_ANNOTATION}` at that time.")
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")
     percent: int | None = Field(default=None, description="Its progress, while it runs.")
+    defects: str | None = Field(default=None, description="The first defects that it has found.")
+
+
+class OlderPoints(Model):
+    """The restore points that `restoreFrom.time` can choose."""
+
+    oldest: Timestamp = Field(description="Time of the oldest restore point.")
+    whole_since: Timestamp | None = Field(
+        default=None,
+        description="From this point on, no point lacks records because of expiry or known damage. Unset if even the newest does.",
+    )
+    exact_since: Timestamp | None = Field(
+        default=None,
+        description="From this point on, compacted topics also come back exactly. Earlier points may lack keys that were changed later. Unset if even the newest isn't exact.",
+    )
 
 
 class ArchiveRetention(Model):
@@ -302,6 +319,7 @@ class ArchiveStatus(Status):
     restore_point: Timestamp | None = Field(
         default=None, description="Time of the newest restore point. A disaster would cost what came after it."
     )
+    older_points: OlderPoints | None = Field(default=None, description="How far back restore points reach.")
     topics: int | None = Field(default=None, description="Number of topics that are archived.")
     root_key: str | None = Field(
         default=None, description="Fingerprint or version of the root key that all keyrings are under."

@@ -180,6 +180,8 @@ class Reason(StrEnum):
     PARTITIONS_STUCK = "PartitionsStuck"
     VERIFIED = "Verified"
     VERIFICATION_FAILED = "VerificationFailed"
+    RECORDS_DAMAGED = "RecordsDamaged"
+    REPAIRED = "Repaired"
     # ReplayJob
     PLANNED = "Planned"
     AWAITING_APPROVAL = "AwaitingApproval"

@@ -24,8 +24,9 @@ _GETS_AT_ONCE: Final = 16
 def explain_lost_commit(error: DamagedArchiveError) -> DamagedArchiveError:
     """The error for a commit that no summary stands in for, so that nothing after it can be read."""
     return DamagedArchiveError(
-        f"{error}. If no copy has it, copy the prefix to another one, without the commits and summaries from that"
-        " number on, and apply the Archive again with that URL: it has everything up to the commit before"
+        f"{error}. If no copy has it, only what was archived before it can be read. To get that, copy the prefix to"
+        " another one, without the commits and summaries from that number on, and apply the Archive again with that"
+        " URL. The copy lacks all that was archived later, so keep the original"
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.archive.copies import MAX_OFFSET
@@ -52,10 +52,10 @@ class CompactionHistory:
         places = [PartitionId(topic.topic_id, number) for number in range(topic.partitions)]
         gaps = []
         for place, copies in (await self._catalog.list_copies(places)).items():
-            earliest = MAX_OFFSET
+            earliest, begun_again = MAX_OFFSET, _find_new_beginnings(copies.runs)
             for part in copies.choose_for_replay(0, MAX_OFFSET):
                 earliest = min(earliest, part.first_commit)
-                is_second_copy = part.base or any(_precedes(run, part) for run in copies.runs)
+                is_second_copy = part.base or part.first_commit in begun_again
                 read_in = part.last_commit if part.base else part.first_commit
                 if is_second_copy and earliest < read_in and part.records < part.end - part.first:
                     if (retention := await self.find_delete_retention(topic)) is None:
@@ -85,6 +85,11 @@ class CompactionHistory:
         return facts
 
 
-def _precedes(run: ChunkRun, part: ChunkRun) -> bool:
-    """Whether a first copy comes after another one of its offsets, as in a topic that was selected again."""
-    return run.last_commit < part.first_commit and run.first < part.end and part.first < run.end
+def _find_new_beginnings(runs: Sequence[ChunkRun]) -> set[int]:
+    """The commits in which a first copy begins at an offset that was archived before: the topic was selected again."""
+    commits, end = set(), 0
+    for run in runs:
+        if not run.base and run.first < end:
+            commits.add(run.first_commit)
+        end = max(end, run.end)
+    return commits

@@ -1,4 +1,4 @@
-"""Finds what an expiry may take, deletes what has expired, and keeps locked what stays.
+"""Deletes what has expired, and keeps locked what stays.
 
 Deleting and locking are generators that yield after each request, so that the operator can do them a piece at a time.
 They keep nothing in the bucket: after a crash they begin again.
@@ -13,11 +13,10 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.archive.catalog import Catalog
 from sluice.archive.chain import commit_name
-from sluice.archive.copies import PartitionCopies
 from sluice.archive.errors import ObjectLockedError
 from sluice.archive.store import ObjectStore
-from sluice.archive.summaries import CommitSummary, PartitionSummary, cover_commits
-from sluice.plan.archive.commits import ArchiveCommit, PartitionId, count_covered
+from sluice.archive.summaries import CommitSummary, cover_commits
+from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.archive.expiry import add_days, find_first_needed_day
 from sluice.plan.archive.following import format_key_day
 
@@ -25,21 +24,6 @@ if TYPE_CHECKING:
     from sluice.archive.repository import ArchiveRepository
 
 _PAGE: Final = 1000
-
-
-async def find_uncovered_topics(catalog: Catalog, point: ArchiveCommit, first_commit: int) -> set[str]:
-    """The topic ids of which a restore point would lose offsets, if the commits before ``first_commit`` expired."""
-    await catalog.tree.add_up(left := CommitSummary(), cover_commits(first_commit, point.number))
-    uncovered = set()
-    for topic in point.point.topics if point.point else ():
-        for number, extent in (await catalog.extents(topic.topic_id, as_of=point.number)).items():
-            if number < len(topic.ends):
-                start, end = topic.starts[number], topic.ends[number]
-                runs = left.partitions.get(PartitionId(topic.topic_id, number), PartitionSummary()).runs
-                after = sum(run.end - run.first for run in PartitionCopies(runs).choose_for_restore(start, end))
-                if after < count_covered(extent.covered, start, end):
-                    uncovered.add(topic.topic_id)
-    return uncovered
 
 
 async def delete_expired(repository: ArchiveRepository) -> AsyncGenerator[int | None]:
@@ -68,7 +52,7 @@ async def delete_expired(repository: ArchiveRepository) -> AsyncGenerator[int | 
                     yield error.until_ms
     until = await keyrings.delete_former()
     # Former keyrings open expired records only in packs that stay for another topic.
-    yield until if expiry.kept else None
+    yield until if expiry.delayed else None
 
 
 async def _list_expired(

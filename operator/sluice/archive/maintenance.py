@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
-from sluice.archive.errors import ForeignBucketError
+from sluice.archive.errors import BucketRefusedError, DamagedArchiveError, ForeignBucketError, NameTakenError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.rewriting import remove_erased_records, replace_leaked_keys
 from sluice.archive.verify import ArchiveVerification, verify_archive
+from sluice.plan.archive.repairs import describe_repairs
 from sluice.plan.text import format_bytes, format_count, join_some
 
 _LONGEST_FINDING: Final = 800
+_LONGEST_REPAIRS: Final = 1000
+_ATTEMPTS: Final = 5
 
 Progress = Callable[[int], None]
 """Takes the percentage that is done."""
@@ -19,9 +23,25 @@ Task = Callable[[ArchiveRepository, Mapping[str, Any], Progress], Awaitable[Mapp
 """Takes its arguments, and returns a result whose JSON fits into the 4 kB of a termination message."""
 
 
-async def _verify(repository: ArchiveRepository, _: Mapping[str, Any], progress: Progress) -> Mapping[str, Any]:
+async def _verify(repository: ArchiveRepository, arguments: Mapping[str, Any], progress: Progress) -> Mapping[str, Any]:
+    """With ``recordsDamage``, the archive learns of its damaged chunks. ``onlyRecords``: it has no other defect."""
     found = await verify_archive(repository, lambda now: progress(100 * now.commits // max(1, now.all_commits)))
-    return describe_verification(found)
+    writes = bool(arguments.get("recordsDamage"))
+    repairs = describe_repairs(found.damage, found.names, writes=writes)
+    if writes and (found.damaged or repository.catalog.amendments.expiry.damaged):
+        try:
+            await _record_damage(repository, found)
+        except (BucketRefusedError, DamagedArchiveError) as error:
+            writes, repairs = False, f"Sluice can't record this in the archive, so it repairs nothing: {error}"
+    only_records = writes and found.has_only_damaged and bool(found.damaged)
+    return {**describe_verification(found), "repairs": repairs[:_LONGEST_REPAIRS], "onlyRecords": only_records}
+
+
+async def _record_damage(repository: ArchiveRepository, found: ArchiveVerification) -> None:
+    for _ in range(_ATTEMPTS - 1):
+        with suppress(NameTakenError):  # the operator has added an amendment at the same moment
+            return await repository.catalog.record_damage(found.damaged)
+    return await repository.catalog.record_damage(found.damaged)
 
 
 def describe_verification(found: ArchiveVerification) -> Mapping[str, Any]:

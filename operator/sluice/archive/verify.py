@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
+from operator import attrgetter
 from typing import Final, TypeVar
 
 from sluice.archive.chain import (
@@ -22,6 +23,7 @@ from sluice.archive.chain import (
     refuse_broken_link,
     summary_name,
 )
+from sluice.archive.damage import MOST_DAMAGED_COPIES, assess_damage, join_damaged
 from sluice.archive.errors import (
     ArchiveError,
     ArchiveKeyError,
@@ -38,7 +40,18 @@ from sluice.concurrent_tasks import iterate_cooperatively, run_concurrently
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.amendments import Amendment, Amendments
-from sluice.plan.archive.commits import ArchiveCommit, Chunk, GapCause, KeyId, Pack, PartitionId, count_covered
+from sluice.plan.archive.commits import (
+    ArchiveCommit,
+    Chunk,
+    DamagedCopy,
+    GapCause,
+    KeyId,
+    Pack,
+    PartitionId,
+    count_covered,
+)
+from sluice.plan.archive.offset_ranges import subtract_ranges
+from sluice.plan.archive.repairs import PartitionDamage, is_repaired
 
 T = TypeVar("T")
 
@@ -84,6 +97,9 @@ class ArchiveVerification:
         chunks: how many were found intact. They have ``records``, copies included, in ``size`` bytes.
         point_ms: the time of the newest restore point, if there is one.
         findings: the first `MOST_FINDINGS`. ``unlisted`` counts the others.
+        damaged: the chunks that couldn't be read, joined. ``damaged_chunks`` counts them.
+        has_only_damaged: all defects are such chunks, and ``damaged`` has them all.
+        damage: the state of their offsets. Those that are repaired have no finding. ``names`` are by topic id.
     """
 
     first_commit: int = 1
@@ -95,6 +111,11 @@ class ArchiveVerification:
     point_ms: int | None = None
     findings: list[ArchiveFinding] = field(default_factory=list)
     unlisted: int = 0
+    damaged: list[DamagedCopy] = field(default_factory=list)
+    damaged_chunks: int = 0
+    has_only_damaged: bool = True
+    damage: Mapping[PartitionId, PartitionDamage] = field(default_factory=dict)
+    names: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def all_commits(self) -> int:
@@ -116,6 +137,16 @@ class ArchiveVerification:
         self.records += part.records
         self.size += part.size
         self.unlisted += part.unlisted
+        self.damaged += part.damaged
+        self.damaged_chunks += len(part.damaged)
+        if len(self.damaged) > 2 * MOST_DAMAGED_COPIES:
+            self.join_damaged()
+
+    def join_damaged(self) -> None:
+        """Join ``damaged``. Of too many the latest stay, since Kafka is likeliest to have these."""
+        joined = sorted(join_damaged(self.damaged), key=attrgetter("last_commit"))
+        self.has_only_damaged &= len(joined) <= MOST_DAMAGED_COPIES
+        self.damaged = joined[-MOST_DAMAGED_COPIES:]
 
     @contextmanager
     def noting(self, name: str) -> Iterator[None]:
@@ -187,7 +218,29 @@ class _Verifier:
         self._on_progress(result)
         await self._check_commits()
         await self._confirm(self._check_point)
+        result.has_only_damaged &= len(result.findings) + result.unlisted == result.damaged_chunks
+        if result.damaged:
+            await self._confirm(self._drop_repaired)
         return result
+
+    async def _drop_repaired(self, found: ArchiveVerification) -> None:
+        """Drop the findings about chunks that readers and the writer do without."""
+        result = self._result
+        result.join_damaged()
+        with found.noting("commits"):
+            result.damage = await assess_damage(self._catalog, result.damaged)
+            result.names = {topic.topic_id: topic.name for topic in await self._catalog.topics()}
+        if found.findings:
+            result.has_only_damaged = False
+        elif result.has_only_damaged and is_repaired(result.damage):
+            result.findings, result.unlisted = [], 0
+        else:
+            repaired = {place: damage.repaired for place, damage in result.damage.items()}
+            result.findings = [
+                one
+                for one in result.findings
+                if one.place not in repaired or subtract_ranges([(one.first, one.end)], repaired[one.place])
+            ]
 
     async def _confirm(self, check: Callable[[ArchiveVerification], Awaitable[T]]) -> T:
         """Run a check until it finds nothing, or nothing has changed meanwhile. Only that run counts."""
@@ -321,6 +374,7 @@ class _Verifier:
             except (DamagedArchiveError, ArchiveKeyError) as error:
                 topic = commit.names.get(chunk.place.topic_id, "")
                 found.note(ArchiveFinding(pack.name, str(error), topic, chunk.place, chunk.first, chunk.end))
+                found.damaged.append(DamagedCopy(*chunk[:3], chunk.base, commit.number, commit.number))
             else:
                 found.chunks += 1
                 found.records += chunk.records

@@ -259,7 +259,8 @@ spec:
                 - message: 'confirmedCopy is for a root key in a Secret: remove it, since Vault keeps the key'
                   rule: '!has(self.confirmedCopy) || !has(self.vault)'
               keep:
-                description: How long records and restore points stay in the archive, such as `400d`.
+                description: How long records and restore points stay in the archive, such as `400d`. A record stays until
+                  the last restore point that has it expires.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -689,6 +690,26 @@ spec:
                 format: date-time
                 type: string
                 description: Time of the newest restore point. A disaster would cost what came after it.
+              olderPoints:
+                description: How far back restore points reach.
+                properties:
+                  oldest:
+                    description: Time of the oldest restore point.
+                    format: date-time
+                    type: string
+                  wholeSince:
+                    format: date-time
+                    type: string
+                    description: From this point on, no point lacks records because of expiry or known damage. Unset if even
+                      the newest does.
+                  exactSince:
+                    format: date-time
+                    type: string
+                    description: From this point on, compacted topics also come back exactly. Earlier points may lack keys
+                      that were changed later. Unset if even the newest isn't exact.
+                required:
+                - oldest
+                type: object
               topics:
                 type: integer
                 description: Number of topics that are archived.
@@ -744,6 +765,9 @@ spec:
                     type: integer
                     description: Its progress, while it runs.
                     format: int64
+                  defects:
+                    type: string
+                    description: The first defects that it has found.
                 required:
                 - startTime
                 type: object

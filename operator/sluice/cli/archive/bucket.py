@@ -21,6 +21,7 @@ from sluice.cli.archive.commands import BucketFlags
 from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_output
+from sluice.plan.archive.repairs import describe_repairs
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.text import format_count
 
@@ -115,4 +116,6 @@ async def verify_bucket(repository: ArchiveRepository, output: str | None) -> in
         print(f"{repository.store.url} has {format_count(len(defects) + found.unlisted, 'defect')}{more}")
     else:
         print(f"{repository.store.url} is sound: {result['message']}")
+    if repairs := describe_repairs(found.damage, found.names, writes=False):
+        print_note(repairs)
     return 1 if defects else 0

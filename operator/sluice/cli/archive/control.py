@@ -39,6 +39,11 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     def date(moment: datetime) -> str:
         return f"{format_time(moment)}, {format_duration(max(0, int((now - moment).total_seconds())))} ago"
 
+    def describe_since(since: datetime | None, flaw: str) -> str:
+        if since is None:
+            return f"none: even the newest {flaw}"
+        return "all" if points and since == points.oldest else f"since {date(since)}; earlier ones {flaw}"
+
     spec, status, run = archive.spec, archive.status, archive.status.verification
     yield "Bucket", spec.storage.url + (f" at {spec.storage.endpoint}" if spec.storage.endpoint else "")
     yield "Archive", status.archive_id or "not opened yet"
@@ -47,6 +52,10 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     if status.timeline is not None:
         yield "Timeline", f"{status.timeline}, of Kafka {status.kafka_id}"
     yield "Restore point", date(status.restore_point) if status.restore_point else "none"
+    if (points := status.older_points) is not None:
+        yield "Oldest point", date(points.oldest)
+        yield "Whole points", describe_since(points.whole_since, "may lack records")
+        yield "Exact points", describe_since(points.exact_since, "may be inexact for compacted topics")
     if status.last_commit is not None:
         yield "Last commit", f"{status.last_commit.number}, with the hash {status.last_commit.hash}"
     yield "Keep", spec.keep + (f", locked in {spec.lock.value} mode" if spec.lock else ", not locked")

@@ -12,12 +12,15 @@ from sluice.plan.archive.following import format_key_day
 from sluice.plan.archive.key_destruction import KeyLifetime
 
 
+def read_ceilings(scan: ArchiveScan) -> dict[str, TopicCeiling]:
+    """The ceilings of the cluster's topics, by name."""
+    index, key = scan.context.index, scan.cluster.key
+    return find_ceilings(scan.cluster, [*index.of_cluster(key, "Topic"), *index.of_cluster(key, "DeletedTopic")])
+
+
 async def keep_ceilings(scan: ArchiveScan) -> None:
     """Step: leave out topics whose records would stay too long, and have their Topics say so."""
-    index, cluster, status = scan.context.index, scan.cluster, scan.archive.status
-    ceilings = find_ceilings(
-        cluster, [*index.of_cluster(cluster.key, "Topic"), *index.of_cluster(cluster.key, "DeletedTopic")]
-    )
+    index, cluster, status, ceilings = scan.context.index, scan.cluster, scan.archive.status, read_ceilings(scan)
     keep, selected = find_keep_in_force(scan.archive), set(scan.selection.names.values())
     refusals = {name: why for name, ceiling in ceilings.items() if (why := ceiling.explain_refusal(keep))}
     scan.selection = scan.selection.leave_out(refusals)

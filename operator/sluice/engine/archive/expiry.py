@@ -15,7 +15,9 @@ from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase
 from sluice.archive.errors import BucketRefusedError
 from sluice.archive.keyrings import Keyrings
+from sluice.archive.needed_commits import find_uncovered_topics
 from sluice.archive.store import DAY_MS
+from sluice.engine.archive.older_points import find_commits_for_points
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.conditions import make_condition
@@ -25,6 +27,7 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.archive.expiry import (
     EXPIRY_EVERY,
     ExpiryTurn,
+    describe_kept_for_points,
     explain_shorter_keep,
     find_expiry_turn,
     find_keep_in_force,
@@ -99,8 +102,9 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
             await scan.store({"retention": {"delay": None, **state.manifest()}})
         left = await self._delete(scan, state.checked_at)
         stays = ". ".join(filter(None, (refusal and f"{refusal}. Until then {keep} counts", state.delay, left)))
+        message = stays or describe_kept_for_points(catalog.amendments.expiry)
         condition = make_condition(
-            self.conditions[0], not stays, Reason.EXPIRY_DELAYED if stays else Reason.KEPT, stays
+            self.conditions[0], not stays, Reason.EXPIRY_DELAYED if stays else Reason.KEPT, message
         )
         return {scan.archive.key: StepReport(conditions=[condition])}
 
@@ -141,8 +145,6 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
 
 async def _expire(scan: ArchiveScan, keep: str) -> str:
     """Add the day's expiry to the archive. Returns the reasons for which something older than ``keep`` stays."""
-    from sluice.archive.expired_objects import find_uncovered_topics
-
     context, catalog, archive_id = scan.context, scan.repository.catalog, scan.repository.identity.archive_id
     now, head = context.archives.read_clock_ms(), catalog.head
     if head is None or (last := await catalog.commit_at(now - milliseconds(keep))) is None:
@@ -159,16 +161,17 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
         "the newest restore point needs them, until the writer has copied them again",
     )
     names = {topic.topic_id: topic.name for topic in await catalog.topics() if topic.first_commit < first}
+    for_points = await find_commits_for_points(scan, keep, first)
     await require_unchanged(context, scan.archive)
     held = await find_held_topics(scan)  # last, so that no new hold is missed
     replayed = find_replayed_topics(context.index.list("ReplayJob"), archive_id)
     reasons |= {topic_id: f"{job} reads them" for topic_id, job in replayed.items()}
     reasons |= {topic_id: f"{by} keeps them" for topic_id, by in held.items()}
-    expiry = plan_expiry(catalog.amendments.expiry, first, reasons.keys() & names.keys())
+    expiry = plan_expiry(catalog.amendments.expiry, first, reasons.keys() & names.keys(), for_points)
     if expiry != catalog.amendments.expiry:
         await catalog.amend(expiry)
     by_reason: dict[str, set[str]] = {}
-    for topic_id in expiry.kept:
+    for topic_id in expiry.delayed:
         by_reason.setdefault(reasons[topic_id], set()).add(names[topic_id])
     delays = [
         f"older records of {name_items('topic', sorted(of))} stay: {why}" for why, of in sorted(by_reason.items())
@@ -233,7 +236,7 @@ async def _begin_locking(scan: ArchiveScan, known: _Locking, now: int) -> None:
 
     catalog, keep = scan.repository.catalog, milliseconds(find_keep_in_force(scan.archive))
     last = await catalog.commit_at(now - keep + min(DAY_MS, keep // 10))
-    topic_ids = {*catalog.amendments.expiry.kept, *await find_held_topics(scan)} if last else set()
+    topic_ids = {*catalog.amendments.expiry.delayed, *await find_held_topics(scan)} if last else set()
     if last is not None and catalog.head is not None and catalog.head.point_commit <= last.number:
         topic_ids = {topic.topic_id for topic in await catalog.topics()}
     if not topic_ids <= known.topic_ids or known.until - now < _RELOCK_MS:

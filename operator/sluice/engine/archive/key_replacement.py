@@ -164,7 +164,8 @@ async def _begin_replacement(scan: ArchiveScan, text: str) -> KeyReplacement:
         gone = format_time(add_keep(now + EXPIRY_SLACK, find_keep_in_force(scan.archive)))
         message = (
             "new commits get a new index key. The old one opens no records, but still opens names, offsets and times"
-            f" in earlier commits until they have expired at {gone}, and earlier amendments for ever"
+            f" in earlier commits until they have expired at {gone}, or later if restore points need their records,"
+            " and earlier amendments for ever"
         )
         return await _complete_replacement(scan, state, message)
     names = _list_topic_names(scan, request, text)
@@ -215,7 +216,7 @@ async def _advance_replacement(scan: ArchiveScan, state: KeyReplacement) -> KeyR
         message = (
             f"Sluice has replaced {format_count(result['days'], 'key')}. Whoever has an old one and can read the bucket"
             f" can read the former packs until they have expired and their locks have ended: until {gone}, or longer"
-            " under a hold"
+            " under a hold or while restore points need their records"
         )
         state = await _complete_replacement(scan, state, message)
     await _store_replacement(scan, state)

@@ -13,6 +13,8 @@ from sluice.engine.archive import bucket, transit_key, upkeep
 from sluice.engine.archive.ceilings import keep_ceilings
 from sluice.engine.archive.expiry import ExpiryStep, LockStep
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
+from sluice.engine.archive.older_points import OlderPointsStep
+from sluice.engine.archive.repairs import follow_repairs
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.archive.status import ArchiveGaps, ArchiveStatusWriter, measure_restore_point
 from sluice.engine.archive.verification import verify_archive
@@ -42,12 +44,15 @@ class ArchiveReconciler:
         self._context = context
         self._writers = ArchiveWriters(context)
         self._status = ArchiveStatusWriter(context)
+        self._older_points = OlderPointsStep()
         self._steps: Sequence[AnyStep[ArchiveScan]] = (
             transit_key.measure_rotation,
             bucket.check_spec,
             bucket.open_archive,
             self._status.note_last_commit,
             verify_archive,
+            follow_repairs,
+            self._older_points,
             bucket.connect_archived_cluster,
             bucket.create_archive,
             bucket.refuse_second_archive,
@@ -67,6 +72,7 @@ class ArchiveReconciler:
             ErasedRecordsStep(),
             LeakedKeysStep(),
             ExpiryStep(),
+            self._older_points,  # again, so that the status never offers a point that has just expired
             LockStep(),
         )
 
@@ -80,7 +86,7 @@ class ArchiveReconciler:
         results: Results = {**dict.fromkeys(keys, Outcome()), **due.unreadable}
         for key in due.gone:
             await notify_leaving(self._steps, key, None, DepartureReason.GONE)
-            for part in (self._writers, self._status, self._context.archives):
+            for part in (self._writers, self._status, self._older_points, self._context.archives):
                 part.forget(key)
         for archive in due.finalizing:
             await notify_leaving(self._steps, archive.key, archive, DepartureReason.DELETING)

@@ -12,8 +12,9 @@ from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.first_steps import ClusterScan
 from sluice.journal.audit_entries import AuditEntry
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.commits import ArchiveCommit
+from sluice.plan.archive.commits import ArchiveCommit, PartitionId
 from sluice.plan.archive.health import WriterTrouble
+from sluice.plan.archive.repairs import PartitionDamage
 from sluice.plan.archive.selection import ArchiveSelection
 
 
@@ -24,6 +25,7 @@ class ArchiveScan(ClusterScan[Archive]):
     Attributes:
         found: the archive in the bucket; None until there is one.
         point: the commit with its newest restore point.
+        damage: set by `follow_repairs`.
         kafka_id: set with ``cluster`` and ``admin``.
         timeline: set by `follow_timeline`. Steps after it run only while this Archive may write.
         selection: set by `select_archived_topics`.
@@ -32,6 +34,7 @@ class ArchiveScan(ClusterScan[Archive]):
 
     found: ArchiveRepository | None = None
     point: ArchiveCommit | None = None
+    damage: Mapping[PartitionId, PartitionDamage] = field(default_factory=dict)
     kafka_id: str = field(init=False)
     timeline: NewTimeline = field(init=False)
     selection: ArchiveSelection = field(init=False)

@@ -19,7 +19,7 @@ _TASK: Final = "verify"
 
 
 async def verify_archive(scan: ArchiveScan) -> None:
-    """Step: begin a verification that is due, or follow the one that runs. It needs no cluster, and writes nothing."""
+    """Step: begin a verification that is due, or follow the one that runs. It needs no cluster."""
     context, archive, now = scan.context, scan.archive, scan.context.clock()
     run, request = archive.status.verification, archive.annotations.get(VERIFY_ANNOTATION)
     if scan.found is None:
@@ -36,32 +36,41 @@ async def verify_archive(scan: ArchiveScan) -> None:
         await scan.store({"verification": {**run.manifest(), "request": request, "completionTime": None}})
     # The Job has a copy of the root key, which opens nothing after a rotation. Other arguments replace the Job.
     arguments = {"start": format_time(run.start_time), "rootKey": archive.spec.encryption.confirmed_copy}
+    records = {"recordsDamage": archive.status.writer_since is not None}  # without a writer, it only reads the bucket
     try:
-        state = await run_maintenance(context, archive, _TASK, arguments)
+        state = await run_maintenance(context, archive, _TASK, {**arguments, **records})
     except WaitingError as error:  # a full quota must not stop the writer's steps
         state = MaintenanceState(delay=error.message)
     if state.result is None and state.error is None:
         if state.delay is not None:
             waiting = make_condition(ConditionType.VERIFIED, None, Reason.WORKERS_NOT_STARTED, state.delay)
-            await scan.store({"conditions": _replace_condition(scan, waiting)})
+            await scan.store({"conditions": replace_condition(scan, waiting)})
         elif state.percent is not None:
             if any(
                 one.reason == Reason.WORKERS_NOT_STARTED for one in archive.status.conditions if one.type == "Verified"
             ):
                 running = make_condition(ConditionType.VERIFIED, None, Reason.PROGRESSING, "a verification runs")
-                await scan.store({"conditions": _replace_condition(scan, running)})
+                await scan.store({"conditions": replace_condition(scan, running)})
             await scan.store({"verification": {**run.manifest(), "percent": state.percent}})
         return
     is_sound = state.result is not None and state.result["sound"]
     message = state.result["message"] if state.result else f"the verification couldn't be completed: {state.error}"
     reason = Reason.VERIFIED if is_sound else Reason.VERIFICATION_FAILED
-    conditions = _replace_condition(scan, make_condition(ConditionType.VERIFIED, is_sound, reason, message))
-    await scan.store({"verification": {"completionTime": format_time(now), "percent": None}, "conditions": conditions})
+    defects = None if is_sound or state.result is None else message
+    if state.result and state.result.get("onlyRecords"):  # `follow_repairs` takes over, by what the Job has recorded
+        await scan.found.catalog.refresh_amendments()
+        reason = Reason.REPAIRED if is_sound else Reason.RECORDS_DAMAGED
+    if state.result and state.result.get("repairs"):
+        message += f". {state.result['repairs']}"
+    conditions = replace_condition(scan, make_condition(ConditionType.VERIFIED, is_sound, reason, message))
+    ended = {"completionTime": format_time(now), "percent": None, "defects": defects}
+    await scan.store({"verification": ended, "conditions": conditions})
     context.events.publish(archive, "Normal" if is_sound else "Warning", reason, message, action="Verify")
     await end_maintenance(context, archive, _TASK)
 
 
-def _replace_condition(scan: ArchiveScan, new: Condition) -> list[dict[str, object]]:
+def replace_condition(scan: ArchiveScan, new: Condition) -> list[dict[str, object]]:
+    """The Archive's conditions with ``new`` in the place of its type, as the status stores them."""
     archive: Archive = scan.archive
     others = [condition for condition in archive.status.conditions if condition.type != new.type]
     return [one.manifest() for one in (*others, *stamp_conditions(archive, scan.context.clock(), [new]))]

@@ -31,6 +31,7 @@ from sluice.manifests.labels import FILES_CHANGED_ANNOTATION
 from sluice.manifests.workers import WorkerObjects, is_controlled_by, plan_digest_of, sha256
 from sluice.plan.archive.expiry import find_keep_in_force
 from sluice.plan.archive.health import WriterTrouble
+from sluice.plan.archive.repairs import list_repairs
 from sluice.plan.archive.selection import FormerSelection, select_topics
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.pod_start_problems import has_ended
@@ -201,7 +202,7 @@ class ArchiveWriters:
             index_keys = await repository.keyrings.index_keys()
         before = await _read_topics(self._context, scan.archive)
         topics = WriterTopics.update(before, selection.names, selection.all_ids, keys, index_keys)
-        state.topics = replace(topics, chosen_by=_hash_topics(scan.archive))
+        state.topics = replace(topics, chosen_by=_hash_topics(scan.archive), repairs=list_repairs(scan.damage))
         state.keys_for = keys_for
         if state.topics != before:
             await self._context.kube.apply(manifests.topics_secret(objects, state.topics.to_bytes()))

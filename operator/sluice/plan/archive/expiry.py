@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from datetime import date, datetime, timedelta
 from enum import Enum
 from typing import Final
@@ -12,6 +13,7 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Body, Key, key_of
 from sluice.api.replay import ENDED
 from sluice.plan.archive.amendments import ArchiveExpiry
+from sluice.plan.text import format_count
 
 EXPIRY_EVERY: Final = timedelta(days=1)
 EXPIRY_SLACK: Final = timedelta(days=4)
@@ -52,11 +54,23 @@ def find_keep_in_force(archive: Archive) -> str:
     return before.keep if before and explain_shorter_keep(archive.spec, before.keep) else archive.spec.keep
 
 
-def plan_expiry(present: ArchiveExpiry, first_commit: int, staying: Collection[str]) -> ArchiveExpiry:
-    """Let commits before ``first_commit`` expire, except for these topic ids. Nothing that has expired comes back."""
-    first = max(first_commit, present.first_commit)
-    kept = {topic_id: present.first_commit_of(topic_id) for topic_id in sorted(staying)}
-    return ArchiveExpiry(first, {topic_id: its for topic_id, its in kept.items() if its < first}, present.keep)
+def plan_expiry(
+    present: ArchiveExpiry, first_commit: int, staying: Collection[str], for_points: Mapping[str, int]
+) -> ArchiveExpiry:
+    """Let commits before ``first_commit`` expire. Nothing that has expired comes back.
+
+    The topic ids in ``staying`` keep all that they have, and those in ``for_points`` the commits from the given one on.
+    """
+    first, wanted = max(first_commit, present.first_commit), {**for_points, **dict.fromkeys(staying, 0)}
+    firsts = {topic_id: max(its, present.first_commit_of(topic_id)) for topic_id, its in sorted(wanted.items())}
+    kept = {topic_id: its for topic_id, its in firsts.items() if its < first}
+    return replace(present, first_commit=first, kept=kept, for_points=frozenset(kept).difference(staying))
+
+
+def describe_kept_for_points(expiry: ArchiveExpiry) -> str:
+    """A sentence on the topics that stay beyond ``keep`` as planned; empty if there are none."""
+    topics = format_count(len(expiry.for_points), "topic")
+    return f"older records of {topics} stay while restore points within keep have them" if expiry.for_points else ""
 
 
 def find_replayed_topics(jobs: Iterable[Body], archive_id: str) -> dict[str, Key]:

@@ -74,6 +74,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.RECORDS_MISSED: Advice(Severity.WARNING, "replays and restores of these offsets"),
     Reason.RECORDS_MISSED_EARLIER: Advice(Severity.NOTE, "replays and restores of these offsets"),
     Reason.VERIFICATION_FAILED: Advice(Severity.ERROR, "replays and restores, if they need a damaged object"),
+    Reason.RECORDS_DAMAGED: Advice(Severity.ERROR, "replays and restores of these offsets"),
     Reason.INVALID_SPEC: Advice(Severity.ERROR, _SPEC),
     Reason.CLUSTER_NOT_FOUND: Advice(
         Severity.ERROR, "the object, until that cluster exists", "kubectl get messagingclusters.sluice.dev -A"

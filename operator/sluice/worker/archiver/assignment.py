@@ -26,7 +26,8 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.commits import KeyId, PartitionId
+from sluice.plan.archive.repairs import Repair
 from sluice.worker.errors import AlteredPlanError, BadPlanError
 from sluice.worker.kafka_access import KafkaAccess
 
@@ -95,6 +96,7 @@ class WriterTopics:
         created: the ids of topics that were selected since their creation. Records that they lose at first are a gap.
         others: the ids of Kafka's other topics.
         chosen_by: a digest of the ``spec.topics`` that selected them. Only the operator reads it.
+        repairs: the offsets to copy again, since a verification has found their copies damaged.
     """
 
     names: Mapping[str, str] = field(default_factory=dict)
@@ -103,6 +105,7 @@ class WriterTopics:
     created: frozenset[str] = frozenset()
     others: frozenset[str] = frozenset()
     chosen_by: str = ""
+    repairs: Mapping[PartitionId, tuple[Repair, ...]] = field(default_factory=dict)
 
     @classmethod
     def update(
@@ -127,6 +130,7 @@ class WriterTopics:
             "created": sorted(self.created),
             "others": sorted(self.others),
             "chosen_by": self.chosen_by,
+            "repairs": [[*place, repairs] for place, repairs in sorted(self.repairs.items())],
         }
         return zlib.compress(json.dumps(value, sort_keys=True, separators=(",", ":")).encode())
 
@@ -142,6 +146,7 @@ class WriterTopics:
                 frozenset(value["created"]),
                 frozenset(value["others"]),
                 value["chosen_by"],
+                repairs={PartitionId(t, p): tuple(map(Repair._make, rows)) for t, p, rows in value.get("repairs", ())},
             )
         except _MALFORMED as error:
             raise BadPlanError(f"the writer's topics and keys can't be read ({type(error).__name__})") from error

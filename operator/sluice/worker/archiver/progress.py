@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.plan.archive import following
@@ -15,6 +16,7 @@ from sluice.plan.archive.commits import (
     PartitionId,
     RestorePoint,
 )
+from sluice.plan.archive.repairs import Repair, choose_repair
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.archiver.assignment import WriterTopics
 from sluice.worker.archiver.batches import BatchRun
@@ -34,6 +36,8 @@ class FollowedPartition:
         stood_at: the offset at which a Fetch got nothing, although the partition had more.
         served: the number of the last Fetch that had records for it.
         replaced_from: the first offset that Kafka has lost. The next commit ends with the lost records.
+        repair: the damaged offsets that are left to copy again, once no other base is open. ``repairs`` are all that
+            this session has begun. No commit stores them: the operator asks until the archive has the copies.
     """
 
     place: PartitionId
@@ -48,6 +52,8 @@ class FollowedPartition:
     stood_at: int | None = None
     served: int = 0
     replaced_from: int | None = None
+    repair: Repair | None = None
+    repairs: list[Repair] = field(default_factory=list)
 
     @property
     def is_behind(self) -> bool:
@@ -56,7 +62,35 @@ class FollowedPartition:
 
     def find_next(self, *, base: bool) -> int:
         """The offset to fetch, for the first copy or for the base."""
+        if base and (repair := self._find_due_repair()):
+            return repair.first
         return self.position.base_offset if base else self.position.offset
+
+    @property
+    def base_end(self) -> int:
+        """The end of the offsets that are copied a second time."""
+        return repair.end if (repair := self._find_due_repair()) else self.position.base_end
+
+    def move_base_to(self, offset: int) -> None:
+        """Go on with the second copy at this offset."""
+        if repair := self._find_due_repair():
+            self.repair = repair._replace(first=offset) if offset < repair.end else None
+        else:
+            self.position = self.position._replace(base_offset=offset)
+
+    def take_repairs(self, wanted: Sequence[Repair], start: int, *, compacted: bool) -> None:
+        """Begin the next of the operator's requests, and leave out what Kafka has deleted before ``start``."""
+        repair = self.repair
+        if repair is None and not wanted:
+            self.repairs.clear()
+        elif repair is None and (repair := choose_repair(wanted, self.repairs, compacted=compacted)):
+            self.repairs.append(repair)
+        if repair is not None:
+            first, end = max(repair.first, start), min(repair.end, self.position.offset)
+            self.repair = repair._replace(first=first, end=end) if first < end else None
+
+    def _find_due_repair(self) -> Repair | None:
+        return None if following.has_open_base(self.position) else self.repair
 
     def move_to(self, position: ArchivePosition) -> None:
         """Go on elsewhere than after the last batch. Fetches under way are then ignored."""
@@ -92,6 +126,7 @@ class WriterProgress:
         self._problems = dict(head.stuck)
         self._gaps: list[Gap] = []
         self._names = dict(head.names)
+        self._compacted = dict(head.compacted)
         self._unread: set[PartitionId] = set()
         for place, position in head.positions.items():
             self._follow(place, position)
@@ -153,6 +188,9 @@ class WriterProgress:
             self._note_gap(partition.place, position.offset, seen.start, GapCause.EXPIRED)
             partition.move_to(position._replace(offset=seen.start, epoch=UNKNOWN))
         self._skip_deleted_base(partition)
+        if is_compacted := seen.compacted or partition.place.topic_id in self._compacted:
+            self._compacted[partition.place.topic_id] = seen.delete_retention_ms
+        partition.take_repairs(self.topics.repairs.get(partition.place, ()), seen.start, compacted=is_compacted)
         if partition.mark is None:
             partition.mark = (time_ms, seen.end)
         partition.pass_mark()
@@ -179,7 +217,8 @@ class WriterProgress:
     def may_copy_base(self, partition: FollowedPartition) -> bool:
         """Whether a base is open and may go on. That of a compacted topic would spoil a pending point, so it waits."""
         waits = self.pending is not None and partition.seen is not None and partition.seen.compacted
-        return following.is_repairing(partition.position) if waits else following.has_open_base(partition.position)
+        is_open = following.has_open_base(partition.position) or partition.repair is not None
+        return following.is_repairing(partition.position) if waits else is_open
 
     def advance(self, partition: FollowedPartition, run: BatchRun, end: int, now_ms: int, *, base: bool) -> None:
         """Move past a run that is on its way to the bucket. ``end`` was the high watermark when it was fetched."""
@@ -187,8 +226,10 @@ class WriterProgress:
         at_point = self.pending.partitions.get(partition.place) if self.pending else None
         if run.has_holes and seen and seen.compacted and at_point and run.first < at_point.end < end:
             self.pending = None  # compaction may have removed a record of the point, in favour of a later one
+        if run.has_holes and seen:  # its settings may have been changed back since
+            self._compacted[partition.place.topic_id] = seen.delete_retention_ms
         if base:
-            partition.position = position._replace(base_offset=run.end)
+            partition.move_base_to(run.end)
             return
         partition.position = position._replace(offset=run.end, epoch=run.epoch)
         if run.has_holes and seen and following.may_miss_tombstones(position, now_ms, seen.delete_retention_ms):
@@ -234,12 +275,14 @@ class WriterProgress:
             gaps=gaps,
             point=point,
             stuck=stuck,
+            compacted={topic_id: time_ms for topic_id, time_ms in self._compacted.items() if topic_id in named},
         )
         for partition in self.partitions.values():  # only now, so that all lost records are in earlier commits
             if (first := partition.replaced_from) is not None:
                 self._note_gap(partition.place, first, partition.position.offset, GapCause.REPLACED)
                 partition.move_to(following.move_back(partition.position, first, partition.epochs.before(first)))
                 partition.replaced_from, partition.mark, self.pending = None, None, None
+                partition.repair, partition.repairs = None, []
         return contents
 
     def _note_gap(self, place: PartitionId, first: int, end: int, cause: GapCause) -> None:

@@ -267,7 +267,7 @@ class WriterSession:
     def _take_records(
         self, one: FollowedPartition, part: FetchedPartition, key_id: KeyId, key: bytes, *, base: bool
     ) -> None:
-        end, epochs = (one.position.base_end, None) if base else (None, one.epochs)
+        end, epochs = (one.base_end, None) if base else (None, one.epochs)
         try:
             for run in split_runs(part.records, one.find_next(base=base), end, part.aborted, str(one.name), epochs):
                 self._progress.advance(one, run, part.high_watermark, read_clock_ms(), base=base)

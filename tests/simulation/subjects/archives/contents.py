@@ -4,6 +4,7 @@ import math
 from datetime import UTC, datetime
 
 from sluice.archive.errors import ArchiveError
+from sluice.archive.points import assess_topic
 from sluice.archive.repository import ArchiveRepository
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.clients import CUSTOMERS, GROUPS
@@ -36,7 +37,7 @@ class ArchiveContents(Subject):
     def prepare(self):
         self.points, self.newest, self.timelines = {}, None, 0
         self._history = self.simulation.clients.history
-        self._repository = self._looked_at = None
+        self._repository = self._looked_at = self._expiry = None
         self._digests, self._followed, self._followed_since = {}, set(), {}
         self._last_change, self._last_time = 0, self.simulation.now
 
@@ -57,7 +58,7 @@ class ArchiveContents(Subject):
             simulation.violate("in the end the archive is up to date", f"{lack}: {simulation.get_condition(ARCHIVE)}")
         self._read(self._inspect(), cold=True)
 
-    def check_point_copy(self, commit, topic, partition, copied, promise):
+    def check_point_copy(self, commit, topic, partition, copied, promise, *, is_exact=True):
         """Compare a partition at a restore point with the `WrittenRecord` objects that were ``copied`` from it."""
         history, (first, last) = self._history.topics[topic.topic_id], find_span(commit)
         place, erasable = f"{topic.name}-{partition} at commit {commit.number}", self.simulation.expiry.may_be_erased
@@ -67,9 +68,10 @@ class ArchiveContents(Subject):
         for one in at_point:
             was_kept = one.removed > last or (one.cause != "compaction" and one.archived <= last)
             is_due = was_kept and one.lost > last and one.record.appended <= first and not one.is_in_gap
+            is_due = is_due and (is_exact or one.cause != "compaction")
             if is_due and one not in copied and not erasable(history, one):
                 self.simulation.violate(promise, f"{place} lacks {one}")
-        if topic.name == CUSTOMERS and not history.has_lost_records:
+        if topic.name == CUSTOMERS and is_exact and not history.has_lost_records:
             wanted, got = (_fold_keys(one for one in of if not erasable(history, one)) for of in (at_point, copied))
             if wanted != got:
                 self.simulation.violate("a restore point has each key's last value", f"{place}: {got}, not {wanted}")
@@ -86,7 +88,7 @@ class ArchiveContents(Subject):
 
     def _read(self, inspection, *, cold):
         if cold:
-            self._repository = self._looked_at = None
+            self._repository = self._looked_at = self._expiry = None
         try:
             self.simulation.run(inspection)
         except ArchiveError as error:
@@ -108,6 +110,9 @@ class ArchiveContents(Subject):
             self._looked_at = state
             await self._compare_newest_point()
             await self._compare_topics()
+        if self.newest is not None and catalog.amendments.expiry != self._expiry:
+            self._expiry = catalog.amendments.expiry
+            await self._compare_oldest_point()
 
     async def _take_commit(self, commit):
         time = commit.time_ms / 1000
@@ -177,17 +182,31 @@ class ArchiveContents(Subject):
                     violate("the archive has each committed record, or tells a gap", f"{place}: {one}")
 
     async def _compare_newest_point(self):
-        commit = self.newest
         if await self._repository.catalog.find_point() is None:
-            self.simulation.violate("the newest restore point never expires", f"commit {commit.number}")
+            self.simulation.violate("the newest restore point never expires", f"commit {self.newest.number}")
+        await self._compare_point(self.newest, "the newest restore point can be restored")
+
+    async def _compare_oldest_point(self):
+        """Expiry takes most from it. Only the date by which records have to be gone excuses a hole, if that is told."""
+        commit = self.points[min(number for number in self.points if number >= self._expiry.first_commit)]
+        await self._compare_point(commit, "every restore point within keep is whole")
+
+    async def _compare_point(self, commit, promise):
+        catalog = self._repository.catalog
         for topic in commit.point.topics:
+            told = await assess_topic(catalog, commit.number, topic)
+            if commit is self.newest and not (told.is_exact or told.missing or catalog.amendments.expiry.damaged):
+                self.simulation.violate("the newest restore point is exact", f"{topic.name} at {commit.number}")
+            if told.missing and commit is not self.newest and self.simulation.expiry.may_go_early(topic):
+                continue
             for partition, span in enumerate(zip(topic.starts, topic.ends, strict=True)):
                 place = topic.topic_id, partition
                 records = await read_archived(self._repository, *place, *span, as_of=commit.number, newest_copy=True)
                 copied = self._identify(*place, records)
-                self.check_point_copy(commit, topic, partition, copied, "the newest restore point can be restored")
+                self.check_point_copy(commit, topic, partition, copied, promise, is_exact=told.is_exact)
 
     async def _compare_topics(self):
+        catalog = self._repository.catalog
         for topic_id, history in self._history.topics.items():
             for partition, written in history.written.items():
                 if not any(one.keys for one in written):
@@ -196,10 +215,31 @@ class ArchiveContents(Subject):
                 if [one.offset for one in records] != sorted({one.offset for one in records}):
                     self.simulation.violate("a reader gets each record once and in order", f"{history.name}: {records}")
                 readable = set(self._identify(topic_id, partition, records))
+                is_damaged = any(c.place == (topic_id, partition) for c in catalog.amendments.expiry.damaged)
                 for one in written:
-                    if one.archived < math.inf and one.is_readable and one not in readable:
+                    is_repaired_without = is_damaged and one.cause == "compaction"
+                    if one.archived < math.inf and one.is_readable and one not in readable and not is_repaired_without:
                         self.simulation.expiry.check_absence(history, one)
                     one.is_readable = one in readable
+                await self._check_tombstones(topic_id, partition, written)
+
+    async def _check_tombstones(self, topic_id, partition, written):
+        """A reader that gets a key's value also gets its tombstone, unless it is told what it may miss."""
+        catalog, history = self._repository.catalog, self._history.topics[topic_id]
+        archived = [one for one in written if one.archived < math.inf and one.record.key is not None]
+        last = {one.record.key: one for one in archived}
+        for key in _fold_keys(one for one in archived if one.is_readable):
+            if last[key].record.value is None and not self.simulation.expiry.may_be_erased(history, last[key]):
+                extent = (await catalog.extents(topic_id))[partition]
+                gaps = [
+                    *extent.gaps,
+                    *await catalog.compaction.find_missed_tombstones(await catalog.find_topic(topic_id)),
+                ]
+                told = [(gap.first, gap.end) for gap in gaps if gap.place.partition == partition]
+                if not any(
+                    first <= last[key].record.offset < end for first, end in (*told, *extent.missing(0, extent.end))
+                ):
+                    self.simulation.violate("a replay revives no key without a warning", f"{history.name}: {last[key]}")
 
     def _check_status(self):
         status, violate = self.simulation.get_status(ARCHIVE), self.simulation.violate

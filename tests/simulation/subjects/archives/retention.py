@@ -62,7 +62,7 @@ class ArchiveRetention(Subject):
         self.pass_days(days=int(self._keep / _DAY) + _SLACK_DAYS, then=0)
         for history in self._history.topics.values() if simulation.get(ARCHIVE) else ():
             for one in history.list_all() if history.name not in spared else ():
-                if one.is_readable and one.copied < begun:
+                if one.is_readable and one.copied < begun and not self._stays_for_points(history, one):
                     told = simulation.get_condition(ARCHIVE, "ExpiredOnTime")
                     simulation.violate("what is older than keep expires", f"{history.name} has {one}: {told}")
         for key, (name, _) in self._erasures.items() if simulation.get(ARCHIVE) else ():
@@ -72,6 +72,20 @@ class ArchiveRetention(Subject):
                     part.get("destroyed") or (may_be_locked and "unreadableFrom" in part)
                 ):
                     simulation.violate("erased records become unreadable", f"{key}: {part}")
+
+    def _stays_for_points(self, history, written):
+        """Whether a point that may not have expired yet needs a record of the topic that was copied no later."""
+        since = self.simulation.now - self._keep - _DAY - 3 * 3600
+        return any(
+            other.copied <= written.copied + _DAY / 2 and min(other.removed, other.lost, history.deleted) > since
+            for other in history.list_all()
+        )
+
+    def may_go_early(self, topic):
+        """Whether records of a topic at a restore point may have to be gone before that point expires."""
+        storage = self.simulation.storage
+        shares_packs = storage.is_locked and not storage.uses_vault
+        return self._was_limited and (topic.name == ORDERS or shares_packs)
 
     @action(1.5, name=(ORDERS, CUSTOMERS))
     def hold(self, name):

@@ -59,6 +59,19 @@ class StorageFaults(Faults):
         for name in storage.choose_objects("packs/", back):
             storage.spoiled[name], storage.was_damaged = how, True
 
+    @action(1, when=lambda faults, **_: faults.is_calm() and faults.simulation.is_ready(ARCHIVE), back=(1, 2, 4))
+    def lose_pack_and_verify(self, back):
+        """The writer has to copy again what Kafka still has of it, long before it is put back."""
+        simulation, storage = self.simulation, self.simulation.storage
+        self.heal()
+        if simulation.get_status(ARCHIVE).get("verification", {}).get("percent") is None:
+            self.spoil_pack(how="missing", back=back, then=0)
+            storage.verify(then=90)
+            verified = simulation.get_condition(ARCHIVE, "Verified")
+            if "the writer copies again" in verified.get("message", "") and verified["reason"] == "RecordsDamaged":
+                simulation.wait(120)
+                storage.check_repairs()
+
     @action(
         2,
         when=lambda faults, **_: faults.simulation.storage.is_locked,
@@ -216,6 +229,11 @@ class ArchiveStorage(Subject):
         verified = self.simulation.get_condition(ARCHIVE, "Verified")
         if "defect" in verified.get("message", "") and not self.was_damaged:
             self.simulation.violate("an archive that nobody has damaged is sound", verified)
+
+    def check_repairs(self):
+        verified = self.simulation.get_condition(ARCHIVE, "Verified")
+        if "the writer copies again" in verified.get("message", "") and self.simulation.is_ready(ARCHIVE):
+            self.simulation.violate("while Kafka has damaged records, the writer copies them again", verified)
 
     def heal(self):
         self.simulation.wait(5)  # an Archive that is being deleted goes

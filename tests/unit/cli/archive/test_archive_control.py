@@ -96,6 +96,11 @@ async def test_show_tells_the_restore_point_or_what_is_missing(world):
     assert code == 0
     assert f"Restore point:     {world.status(MAIN)['restorePoint']}" in told
     assert f"{make_root_key().name}, in Secret archive-root" in told
+    assert "Whole points:      all\nExact points:      all" in told
+    world.merge(MAIN, {"status": {"olderPoints": {"wholeSince": None, "exactSince": "2020-02-02T00:00:00Z"}}})
+    told = (await run("show"))[1]
+    assert "Whole points:      none" in told
+    assert "Exact points:      since 2020-02-02T00:00:00Z" in told
     assert json.loads((await run("show", "-o json"))[1])["archiveId"] == world.status(MAIN)["archiveId"]
 
 

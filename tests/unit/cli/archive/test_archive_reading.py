@@ -186,6 +186,35 @@ async def test_topics_and_restore_points_are_listed(archive):
     assert (point["time"], point["commit"], point["topics"]) == ("2027-01-01T12:00:10.000Z", 2, 1)
 
 
+async def test_points_that_lack_records_or_are_not_exact_are_marked(archive):
+    orders = archive.add_topic("orders", config={"cleanup.policy": "compact,delete"})
+    archive.append(orders, 0, [b"deleted", b"stays"])
+    for start in (0, 0, 1):
+        archive.starts[orders, 0] = start
+        await archive.commit(point=True)
+    archive.copy_base(orders, 0, 1, 2)
+    await archive.commit(point=True)
+    await archive.catalog.amend(ArchiveExpiry(2))
+    lines = (await run("--points")).stdout.splitlines()
+    assert [line.partition("(")[2] for line in lines] == ["may lack records)", "not exact for compacted topics)", ""]
+    points = map(json.loads, (await run("--points --json")).stdout.splitlines())
+    assert [(point["whole"], point["exact"]) for point in points] == [(False, False), (True, False), (True, True)]
+
+
+async def test_a_base_that_may_lack_the_tombstones_of_earlier_records_is_told(archive):
+    orders = archive.add_topic("orders", config={"cleanup.policy": "compact,delete"})
+    archive.append(orders, 0, [(b"ann", b"1"), (b"bob", b"1"), (b"ann", None), (b"eve", b"1")])
+    await archive.commit(point=True)
+    for first, end, without in ((0, 2, ()), (1, 4, [2])):
+        archive.now_ms += 2 * 86_400_000
+        archive.copy_base(orders, 0, first, end, without=without)
+        await archive.commit(point=True)
+    await archive.catalog.amend(ArchiveExpiry(2))
+    code, offsets, told = await read_offsets()
+    assert (code, offsets) == (3, [0, 1, 3])
+    assert "orders-0: offsets 1 to 3 come from a second copy" in told
+
+
 async def test_topics_of_one_name_are_never_mixed(archive):
     await fill(archive, former := archive.add_topic("orders"), 2)
     archive.delete_topic(former)

@@ -12,7 +12,7 @@ from sluice.archive import grants
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.grants import ArchiveGrant
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.commits import Gap, GapCause, PartitionId
+from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, PartitionId
 from sluice.worker.assignment import ArchiveReading
 from tests.support.archives import ArchiveBuilder, ArchivedRecord
 from tests.unit.engine.replay.planning.test_migration import FIRST, SECOND, list_versions
@@ -236,6 +236,19 @@ async def test_tombstones_that_the_archive_may_have_missed_are_told(world, archi
     archive.add_gap(Gap(PartitionId(topic_id, 0), 10, 20, GapCause.COMPACTED))
     await archive.commit()
     assert any("deleted keys may come back" in text for text in (await plan(world, **read_from()))["warnings"])
+
+
+@pytest.mark.parametrize("cause", ["a later base", "a writer that is behind", None])
+async def test_tombstones_that_the_chosen_copies_or_kafka_may_lack_are_told(world, archive, cause):
+    topic_id = await archive_source(world, archive)
+    if cause == "a later base":  # than the values before it
+        archive.copy_base(topic_id, 0, 0, 20, without=[12])
+        await archive.catalog.record_damage([DamagedCopy(PartitionId(topic_id, 0), 10, 20, False, 2, 2)])
+    caught_up_ms = NOW_MS - (2 * DAY_MS if cause == "a writer that is behind" else 0)
+    archive.positions = {place: at._replace(caught_up_ms=caught_up_ms) for place, at in archive.positions.items()}
+    await archive.commit(compacted={topic_id: DAY_MS})
+    warnings = (await plan(world, **read_from())).get("warnings", ())
+    assert any("deleted keys may come back" in text for text in warnings) == bool(cause)
 
 
 async def test_a_deleted_topic_is_replayed_without_its_name_in_kafka(world, archive):
