@@ -1,4 +1,4 @@
-"""What a restore point lacks of a topic, and how far back the points of an archive are whole and exact."""
+"""The offsets that a restore point lacks of a topic, and how far back an archive's points are whole and exact."""
 
 from __future__ import annotations
 

@@ -173,6 +173,7 @@ class TestObjects:
             "TopicsNotListed",
             "NotRecorded",
             "Verified",
+            "Repaired",
         }
         assert {reason.value for reason in Reason} - {reason.value for reason in ADVICE} == silent | events_only
 
