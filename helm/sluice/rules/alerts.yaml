@@ -551,6 +551,29 @@ groups:
             Its root key got a new version {{ $value | humanizeDuration }} ago. Once the keyrings are under that version,
             earlier backups of Vault open nothing of the archive. This alert ends a day after the rotation.
           runbook_url: docs/runbooks/SluiceArchiveKeyRotated.md
+      - alert: SluiceArchiveUnreadable
+        expr: |
+          max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Readable"})
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} can't be read as a restore or a replay reads it"
+          description: >-
+            Archiving goes on, but a restore or a replay from the archive would fail. The Archive's condition Readable
+            says which right is missing.
+          runbook_url: docs/runbooks/SluiceArchiveUnreadable.md
+      - alert: SluiceArchiveLocksBehind
+        expr: |
+          max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Locked"})
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Locks of Archive {{ $labels.namespace }}/{{ $labels.name }} may have ended"
+          description: >-
+            Held records, or objects that all records need, may be unlocked. The Archive's condition Locked says why.
+          runbook_url: docs/runbooks/SluiceArchiveLocksBehind.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
         expr: |

@@ -7,6 +7,7 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
+from sluice.api.archive_locks import ArchiveLocks, CleanedDays
 from sluice.api.base import (
     GROUP,
     MAX_REGIONS,
@@ -339,6 +340,10 @@ class ArchiveStatus(Status):
         default=None, description="The last verification. The condition `Verified` has its result."
     )
     retention: ArchiveRetention | None = Field(default=None, description="The daily expiry.")
+    cleaned_days: list[CleanedDays] = Field(
+        default_factory=list, description="Expired days whose remaining packs are needed or locked."
+    )
+    locks: ArchiveLocks | None = Field(default=None, description="How far Sluice has extended the locks.")
     left_out_for_at_most: list[str] = Field(
         default_factory=list,
         description="Topics that aren't archived, since `keep` would break their class's `atMost`.",

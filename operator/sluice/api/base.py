@@ -218,6 +218,7 @@ class ConditionType(StrEnum):
     VERIFIED = "Verified"
     EXPIRED_ON_TIME = "ExpiredOnTime"
     LOCKED = "Locked"
+    READABLE = "Readable"
     ERASURES_COMPLETE = "ErasuresComplete"
     KEYS_REPLACED = "KeysReplaced"
     ARCHIVED = "Archived"

@@ -1,17 +1,27 @@
-"""The test of a bucket before an archive's first write. It deletes nothing, and leaves one small object a day."""
+"""The tests of a bucket: that an archive can be written there, and read in the ways of restores and replays."""
 
 from __future__ import annotations
 
 import secrets
 from contextlib import suppress
 
-from sluice.archive.errors import BucketRefusedError, ForeignBucketError, NameTakenError
+from sluice.archive.errors import BucketRefusedError, DamagedArchiveError, ForeignBucketError, NameTakenError
 from sluice.archive.identity import IDENTITY_NAME, read_identity
-from sluice.archive.store import DAY_MS, ObjectStore, read_clock_ms
+from sluice.archive.store import DAY_MS, OLDEST_VERSION, ObjectStore, read_clock_ms
+
+_URL_SECONDS = 600
+_SIGNING_NEEDS = {
+    "s3": "Check that the bucket's policy and any proxy before it allow signed URLs",
+    "az": "Give the operator's identity the role Storage Blob Delegator on the storage account",
+    "gs": "Let the operator act as a Google service account that has iam.serviceAccounts.signBlob on itself",
+}
 
 
-async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> None:
-    """Raise an ``ArchiveError`` unless an archive can be written here."""
+async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> str:
+    """Raise an ``ArchiveError`` unless an archive can be written here.
+
+    It deletes nothing, and leaves at most one small object a day, whose name it returns.
+    """
     # Listing comes first: the objects of an archive that is created meanwhile are then found with their identity.
     others = [name for name in await store.list("", limit=1000) if not name.startswith("checks/")]
     if await read_identity(store) is None and others:
@@ -33,3 +43,33 @@ async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> None:
             f"{store.url} ignores If-None-Match and overwrites objects, so two writers could damage the archive. "
             "Upgrade the store, or use one with conditional writes"
         )
+    return name
+
+
+async def check_reading(store: ObjectStore, name: str) -> bytes:
+    """Read an object by each kind of request that a restore sends, and return its first version."""
+    await store.list("amendments", limit=1)
+    await store.get(name)
+    if not (data := await store.get_oldest(name)):
+        raise DamagedArchiveError(f"{name} in {store.url} is missing. Put it back from a copy of the bucket")
+    await store.get_range(name, 0, len(data), OLDEST_VERSION)
+    return data
+
+
+async def check_signed_url(store: ObjectStore, name: str, data: bytes) -> None:
+    """Sign a URL for the first version of an object that has ``data``, and read by it as a replay's worker does."""
+    failed, remedy = "replays from the archive would fail, since", _SIGNING_NEEDS.get(store.url[:2], "")
+    try:
+        url = await store.sign(name, OLDEST_VERSION, _URL_SECONDS)
+    except BucketRefusedError as error:
+        raise BucketRefusedError(f"{failed} Sluice can't sign URLs. {remedy}. The answer was: {error}") from None
+    reader = store.open_signed_reader()
+    try:
+        is_same = await reader.read(url, 0, len(data)) == data
+    except (BucketRefusedError, DamagedArchiveError) as error:
+        cause = str(error).partition(". ")[0]  # The rest is advice for a worker's URL.
+        raise BucketRefusedError(f"{failed} a URL that Sluice has just signed fails: {cause}. {remedy}") from None
+    finally:
+        await reader.close()
+    if not is_same:
+        raise BucketRefusedError(f"{failed} a signed URL of {name} in {store.url} gives other bytes. {remedy}")

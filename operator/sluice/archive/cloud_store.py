@@ -396,6 +396,15 @@ class VersionedS3Store(CloudStore):
         self._present[name] = version
         return version
 
+    async def get_range(self, name: str, at: int, size: int, version: str | None = None) -> bytes:
+        """Exactly ``size`` bytes of an object, by one request if the bucket has that version."""
+        if size and version not in (None, OLDEST_VERSION):
+            with suppress(BucketRefusedError):  # S3 answers a foreign id with 400. Other refusals come again below.
+                data = (await self._fetch(name, version, range=(at, at + size)))[0]
+                if data is not None and len(data) == size:
+                    return data
+        return await super().get_range(name, at, size, version)
+
     async def get_oldest(self, name: str) -> bytes | None:
         """The first version of an object, or None."""
         return await self.get(name, await self._choose_version(name, OLDEST_VERSION))

@@ -229,17 +229,17 @@ class Keyrings:
         ends = [await self._delete_below(folder, (await self._read(folder)).number) for folder in folders]
         return max(filter(None, (*ends, *locked.values())), default=None)
 
-    async def extend_locks(self, held_until: int = 0, limit: int = 100) -> bool:
-        """Keep what all packs need locked for longer than any pack: identity, index keys and amendments.
+    async def extend_locks(self, held_until: int = 0) -> None:
+        """Keep what all packs need locked for longer than any pack: the identity and the index keys.
 
         A month's keyring is locked for as long as its packs when it is written. If packs are locked for longer, up
-        to ``held_until``, all months are too. Returns False if ``limit`` objects were extended, and more are left.
+        to ``held_until``, all months are too.
         """
         if self._store.lock is None:
-            return True
+            return
         index = await self._read_index()
         needed = max(held_until, self._store.lock.compute_end(self._clock()) + LOCK_MARGIN_MS)
-        names = [IDENTITY_NAME, _name(INDEX, index.number), *await self._store.list("amendments", hidden=True)]
+        names = [IDENTITY_NAME, _name(INDEX, index.number)]
         ends = {name: needed + LOCK_MARGIN_MS for name in names if self._locked.get(name, 0) < needed}
         for month in sorted(index.months):
             ring = await self._read(month)
@@ -248,10 +248,9 @@ class Keyrings:
                 end = max(held_until, self._compute_lock_end(ring) if in_use else 0)
                 if self._locked.get(_name(month, ring.number), 0) < end:
                     ends[_name(month, ring.number)] = end
-        for name, end in list(ends.items())[:limit]:
+        for name, end in ends.items():
             await self._store.extend_lock(name, end)
             self._locked[name] = end
-        return len(ends) <= limit
 
     async def _group_by_stored_month(self, key_ids: Iterable[KeyId]) -> dict[str, list[KeyId]]:
         stored = (await self._read_index()).months

@@ -151,7 +151,7 @@ class ObjectStore(Protocol):
         """Delete all versions of an object, if there are any, or raise ``ObjectLockedError``."""
 
     async def delete_all(self, names: Collection[str]) -> dict[str, int]:
-        """Delete up to a few hundred objects, several at once. Returns those that stay, with the ends of their locks."""
+        """Delete up to a few hundred objects. Returns those that stay, with the ends of their locks."""
 
     async def sign(self, name: str, version: str | None, seconds: int) -> str:
         """A URL with which anybody can read an object for a time."""

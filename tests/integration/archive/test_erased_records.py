@@ -7,7 +7,9 @@ from dataclasses import replace
 import pytest
 
 from sluice.archive.errors import ObjectLockedError
-from sluice.archive.expired_objects import delete_expired, lock_commits
+from sluice.archive.expired_objects import delete_expired
+from sluice.archive.expired_packs import PackDeletion
+from sluice.archive.longer_locks import lock_commits
 from sluice.archive.maintenance import run_task
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import VaultAddress, VaultRootKey
@@ -53,6 +55,6 @@ async def test_after_an_erasure_nothing_in_the_locked_bucket_and_in_vault_opens_
 
     # A hold locks the new pack for longer, and an expiry tells what its locks keep.
     until = (await store.locked_until(chunk.pack.name) or 0) + DAY_MS
-    assert [None async for _ in lock_commits(repository, 1, 1, [customers], until)]
+    assert await lock_commits(repository, [customers], 1, 1, until) == (1, [])
     await repository.catalog.amend(ArchiveExpiry(2))
-    assert max([end or 0 async for end in delete_expired(repository)]) == until
+    assert max([end or 0 async for end in delete_expired(repository, PackDeletion("today", {}))]) == until

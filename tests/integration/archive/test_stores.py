@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from sluice.archive.bucket_check import check_bucket
+from sluice.archive.bucket_check import check_bucket, check_reading, check_signed_url
 from sluice.archive.errors import (
     BucketRefusedError,
     DamagedArchiveError,
@@ -141,6 +141,15 @@ async def test_the_check_accepts_an_empty_prefix_and_an_archive_but_nothing_else
     await store.delete("photos/cat.png")
     await create_identity(store)
     await check_bucket(store)
+
+
+async def test_the_check_reads_its_object_with_credentials_and_by_a_signed_url(bucket: BucketUnderTest) -> None:
+    store = bucket.open()
+    name = await check_bucket(store)
+    data = await check_reading(store, name)
+    await check_signed_url(store, name, data)
+    with pytest.raises(BucketRefusedError, match="other bytes"):
+        await check_signed_url(store, name, bytes(len(data)))
 
 
 @WITH_VERSIONS
@@ -289,7 +298,7 @@ async def test_an_archive_begins_in_a_locked_bucket_without_a_right_to_delete(bu
     keyrings = Keyrings(store, archive_id, make_root_key())
     await keyrings.create()
     keys = await keyrings.ensure(["t"], ["2027-01-31"])
-    assert await keyrings.extend_locks()
+    await keyrings.extend_locks()
     assert await Keyrings(store, archive_id, make_root_key()).get(keys) == keys
 
 

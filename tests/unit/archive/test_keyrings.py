@@ -155,7 +155,7 @@ async def test_with_a_secret_a_key_is_destroyed_when_the_last_keyring_with_it_is
     assert (await archive.store.list("keys/2027-01"))[0] == "keys/2027-01/0000000002"
 
 
-async def test_keyrings_and_amendments_stay_locked_as_long_as_what_they_open() -> None:
+async def test_keyrings_stay_locked_as_long_as_what_they_open() -> None:
     archive = await ArchiveWithKeys(lock=LOCK).begin()
     store, keyrings = archive.store, archive.open()
 
@@ -163,12 +163,10 @@ async def test_keyrings_and_amendments_stay_locked_as_long_as_what_they_open() -
         return await store.locked_until((await store.list(folder) or [folder])[-1]) or 0
 
     assert await read_lock("keys/2027-01") >= LOCK.compute_end(NOON + 36 * 3_600_000)
-    await store.create("amendments/1", b"x")
     for days in (0, 1, 20, 500):
         archive.now += days * DAY_MS
-        while not await keyrings.extend_locks(limit=2):
-            pass
-        for needed in ("archive.json", "keys/index", "amendments"):  # also by a writer that is alone for a week
+        await keyrings.extend_locks()
+        for needed in ("archive.json", "keys/index"):  # also by a writer that is alone for a week
             assert await read_lock(needed) >= LOCK.compute_end(archive.now + 8 * DAY_MS)
     assert await read_lock("keys/2027-01") < archive.now
     held = archive.now + 900 * DAY_MS

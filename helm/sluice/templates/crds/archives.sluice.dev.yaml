@@ -788,6 +788,104 @@ spec:
                 - keep
                 - checkedAt
                 type: object
+              cleanedDays:
+                description: Expired days whose remaining packs are needed or locked.
+                items:
+                  description: Expired days of which Sluice has deleted all packs that it may.
+                  properties:
+                    firstDay:
+                      description: The first of these days.
+                      type: string
+                    lastDay:
+                      description: The last of these days.
+                      type: string
+                    cause:
+                      description: Hash of what keeps their other packs. When it changes, Sluice reads them again.
+                      type: string
+                    lockedUntil:
+                      format: date-time
+                      type: string
+                      description: The end of a lock that keeps some of them.
+                  required:
+                  - firstDay
+                  - lastDay
+                  - cause
+                  type: object
+                type: array
+              locks:
+                description: How far Sluice has extended the locks.
+                properties:
+                  bucket:
+                    description: Where they are. A copy of the archive in another place has other locks.
+                    type: string
+                  amendments:
+                    description: The locks of the amendments, which every record needs.
+                    properties:
+                      last:
+                        description: The last number that is locked.
+                        type: integer
+                        format: int64
+                      until:
+                        description: None of these locks ends earlier.
+                        format: date-time
+                        type: string
+                      round:
+                        description: The extension that is under way.
+                        properties:
+                          last:
+                            description: The number that it has reached.
+                            type: integer
+                            format: int64
+                          until:
+                            description: The new end of the locks.
+                            format: date-time
+                            type: string
+                        required: &id003
+                        - last
+                        - until
+                        type: object
+                    required: &id004
+                    - last
+                    - until
+                    type: object
+                  commits:
+                    description: The locks of commits that stay beyond `keep`, and of their packs.
+                    properties:
+                      last:
+                        description: The last number that is locked.
+                        type: integer
+                        format: int64
+                      until:
+                        description: None of these locks ends earlier.
+                        format: date-time
+                        type: string
+                      round:
+                        description: The extension that is under way.
+                        properties:
+                          last:
+                            description: The number that it has reached.
+                            type: integer
+                            format: int64
+                          until:
+                            description: The new end of the locks.
+                            format: date-time
+                            type: string
+                        required: *id003
+                        type: object
+                    required: *id004
+                    type: object
+                  topicIds:
+                    description: Ids of the topics for which they stay.
+                    items:
+                      type: string
+                    type: array
+                  listings:
+                    type: string
+                    description: Hash of what was written again of these topics.
+                required:
+                - bucket
+                - amendments
+                type: object
               leftOutForAtMost:
                 description: Topics that aren't archived, since `keep` would break their class's `atMost`.
                 items:

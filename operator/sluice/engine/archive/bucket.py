@@ -10,6 +10,7 @@ from sluice.archive.bucket_check import check_bucket
 from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, SecretRootKey
+from sluice.engine.archive.read_check import check_readers
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.archive.writer import ARCHIVE_WORKERS, stop_writer
 from sluice.engine.runtime.archives import NoArchiveError
@@ -75,8 +76,7 @@ async def create_archive(scan: ArchiveScan) -> None:
     store, root_key = archives.get_store(archive, access), archives.make_root_key(access)
     _require_confirmation(root_key)
     await require_unchanged(scan.context, archive)
-    await check_bucket(store, archives.read_clock_ms())
-
+    await check_readers(scan.context, archive, store, await check_bucket(store, archives.read_clock_ms()))
     await ArchiveRepository.create(store, root_key, archives.read_clock_ms)
     await open_archive(scan)
 

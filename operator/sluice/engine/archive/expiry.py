@@ -1,11 +1,8 @@
-"""The steps of an archive's retention: its daily expiry, the deletion of what has expired, and longer locks."""
+"""The step of an archive's retention: its daily expiry, and the deletion of what has expired."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
-from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
-from typing import Final
+from dataclasses import replace
 
 from sluice.api.archive import ArchiveRetention
 from sluice.api.base import ConditionType
@@ -13,10 +10,9 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase
-from sluice.archive.errors import BucketRefusedError
-from sluice.archive.keyrings import Keyrings
 from sluice.archive.needed_commits import find_uncovered_topics
 from sluice.archive.store import DAY_MS
+from sluice.engine.archive.deletion import DailyDeletions
 from sluice.engine.archive.older_points import find_commits_for_points
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.runtime.archived_holds import read_archived_holds
@@ -30,19 +26,11 @@ from sluice.plan.archive.expiry import (
     describe_kept_for_points,
     explain_shorter_keep,
     find_expiry_turn,
-    find_keep_in_force,
     find_replayed_topics,
     plan_expiry,
 )
 from sluice.plan.text import name_items
-from sluice.plan.times import format_ms, format_time
-
-_REQUESTS: Final = 300
-"""Most requests of a step in one pass."""
-_HOUR: Final = timedelta(hours=1)
-_LOCK_MS: Final = 7 * DAY_MS
-"""The lock of what stays beyond ``keep``. It is short, since packs also have other topics' records."""
-_RELOCK_MS: Final = 3 * DAY_MS
+from sluice.plan.times import format_time
 
 
 async def find_held_topics(scan: ArchiveScan) -> dict[str, str]:
@@ -52,27 +40,17 @@ async def find_held_topics(scan: ArchiveScan) -> dict[str, str]:
     return {topic.topic_id: holds[topic.name] for topic in topics if topic.name in holds}
 
 
-@dataclass
-class _Deletion:
-    """The deletion after one expiry, as far as it has come. ``left`` says what it couldn't delete."""
-
-    after: object
-    requests: AsyncGenerator[int | None] | None
-    locked_until: int = 0
-    left: str = ""
-
-
 class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
     """Once a day lets commits expire, and from an hour later on deletes what nothing needs any more."""
 
     conditions = (ConditionType.EXPIRED_ON_TIME,)
 
     def __init__(self) -> None:
-        self._deletions: dict[Key, _Deletion] = {}
+        self._deletions = DailyDeletions()
 
     async def leave(self, key: Key, resource: Archive | None, why: DepartureReason, /) -> None:
         """Drop what is remembered about an Archive."""
-        self._deletions.pop(key, None)
+        self._deletions.forget(key)
 
     async def run(self, scan: ArchiveScan, /) -> Reports:
         """The condition ``ExpiredOnTime``."""
@@ -100,47 +78,13 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
             state = ArchiveRetention(keep=keep, checked_at=now, delay=await _expire(scan, keep) or None)
         if state != before:
             await scan.store({"retention": {"delay": None, **state.manifest()}})
-        left = await self._delete(scan, state.checked_at)
+        left = await self._deletions.advance(scan, state.checked_at)
         stays = ". ".join(filter(None, (refusal and f"{refusal}. Until then {keep} counts", state.delay, left)))
         message = stays or describe_kept_for_points(catalog.amendments.expiry)
         condition = make_condition(
             self.conditions[0], not stays, Reason.EXPIRY_DELAYED if stays else Reason.KEPT, message
         )
         return {scan.archive.key: StepReport(conditions=[condition])}
-
-    async def _delete(self, scan: ArchiveScan, expired_at: datetime) -> str:
-        """Go on deleting, unless somebody may still read by the catalog from before. Returns what has to stay."""
-        from sluice.archive.expired_objects import delete_expired
-
-        archive, now = scan.archive, scan.context.clock()
-        known, replaced = self._deletions.get(archive.key), len(scan.repository.catalog.amendments.replaced)
-        after = archive.uid, archive.generation, expired_at, replaced
-        if now - expired_at < _HOUR or archive.status.rewriting:
-            if known is not None and known.requests is not None:
-                known.after = None
-            return known.left if known else ""
-        if known is None or known.after != after:
-            known = _Deletion(after, delete_expired(scan.repository), left=known.left if known else "")
-        self._deletions.pop(archive.key, None)  # after a failure, the next pass begins again
-        try:
-            for _ in range(_REQUESTS if known.requests else 0):
-                if known.requests is not None:
-                    lock_end = await anext(known.requests)
-                    known.locked_until = max(known.locked_until, lock_end or 0)
-        except StopAsyncIteration:
-            until = format_ms(known.locked_until)
-            known.requests, known.left = None, f"locks keep expired objects or their keys, the last until {until}"
-            known.left = known.left if known.locked_until else ""
-        except BucketRefusedError as error:
-            known.requests, known.left = (
-                None,
-                (
-                    "Sluice can't delete what has expired, so it stays in the bucket. Name credentials that may delete"
-                    f" in spec.storage.operatorSecretName: {error}"
-                ),
-            )
-        self._deletions[archive.key] = known
-        return known.left
 
 
 async def _expire(scan: ArchiveScan, keep: str) -> str:
@@ -179,72 +123,3 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     if point.number <= last.number:
         delays.insert(0, "the newest restore point is older than keep, and stays with all that came after it")
     return "; ".join(delays[:5])
-
-
-@dataclass
-class _Locking:
-    """The commits up to ``last`` are locked for these topics ``until`` then, once ``requests`` is used up."""
-
-    checked: object = None
-    topic_ids: set[str] = field(default_factory=set)
-    last: int = 0
-    until: int = 0
-    requests: AsyncGenerator[None] | None = None
-    keyrings: Keyrings | None = None
-    """Those that haven't extended all their locks yet. An archive that is opened again would begin anew."""
-
-
-class LockStep(ReportingStep[Archive, ArchiveScan]):
-    """Each hour, extends the locks of keyrings and amendments, and of records that stay beyond ``keep``."""
-
-    conditions = (ConditionType.LOCKED,)
-
-    def __init__(self) -> None:
-        self._known: dict[Key, _Locking] = {}
-
-    def wants(self, resource: Archive, /) -> bool:
-        """Only an Archive with a lock."""
-        return resource.spec.lock is not None
-
-    async def leave(self, key: Key, resource: Archive | None, why: DepartureReason, /) -> None:
-        """Drop what is remembered about an Archive."""
-        self._known.pop(key, None)
-
-    async def run(self, scan: ArchiveScan, /) -> Reports:
-        """The condition ``Locked``."""
-        archive, repository, now = scan.archive, scan.repository, scan.context.archives.read_clock_ms()
-        known = self._known.pop(archive.key, _Locking())  # after a failure, the next pass begins again
-        checked = archive.uid, archive.generation, now // 3_600_000, repository.catalog.amendments.count
-        if known.requests is None and known.checked != checked:
-            await _begin_locking(scan, known, now)
-            known.keyrings = known.keyrings or repository.keyrings
-            if await known.keyrings.extend_locks(known.until if known.topic_ids else 0):
-                known.checked, known.keyrings = checked, None
-        try:
-            for _ in range(_REQUESTS):
-                if known.requests is not None:
-                    await anext(known.requests)
-        except StopAsyncIteration:
-            known.requests = None
-        self._known[archive.key] = known
-        return {archive.key: StepReport(conditions=[make_condition(self.conditions[0], True, Reason.KEPT)])}
-
-
-async def _begin_locking(scan: ArchiveScan, known: _Locking, now: int) -> None:
-    """Find the commits whose locks end soon, if they have held topics or what the newest restore point needs."""
-    from sluice.archive.expired_objects import lock_commits
-
-    catalog, keep = scan.repository.catalog, milliseconds(find_keep_in_force(scan.archive))
-    last = await catalog.commit_at(now - keep + min(DAY_MS, keep // 10))
-    topic_ids = {*catalog.amendments.expiry.delayed, *await find_held_topics(scan)} if last else set()
-    if last is not None and catalog.head is not None and catalog.head.point_commit <= last.number:
-        topic_ids = {topic.topic_id for topic in await catalog.topics()}
-    if not topic_ids <= known.topic_ids or known.until - now < _RELOCK_MS:
-        known.last, known.until = 0, now + _LOCK_MS
-    known.topic_ids = topic_ids
-    if last is not None and topic_ids and last.number > known.last:
-        first = max(known.last + 1, catalog.first_commit)
-        known.requests, known.last = (
-            lock_commits(scan.repository, first, last.number, topic_ids, known.until),
-            last.number,
-        )

@@ -6,14 +6,17 @@ import logging
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from sluice.api.base import Condition
 from sluice.api.objects import Archive, Key, cluster_key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
 from sluice.engine.archive import bucket, transit_key, upkeep
 from sluice.engine.archive.ceilings import keep_ceilings
-from sluice.engine.archive.expiry import ExpiryStep, LockStep
+from sluice.engine.archive.expiry import ExpiryStep
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
+from sluice.engine.archive.locks import LockStep
 from sluice.engine.archive.older_points import OlderPointsStep
+from sluice.engine.archive.read_check import ReadCheckStep
 from sluice.engine.archive.repairs import follow_repairs
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.archive.status import ArchiveGaps, ArchiveStatusWriter, measure_restore_point
@@ -25,7 +28,7 @@ from sluice.engine.runtime.deletion import finalize_resources
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.first_steps import DueObjects
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
-from sluice.engine.runtime.steps import AnyStep, DepartureReason, notify_leaving, run_steps
+from sluice.engine.runtime.steps import AnyStep, DepartureReason, list_unknown_conditions, notify_leaving, run_steps
 from sluice.kafka.errors import KafkaError
 
 logger = logging.getLogger(__name__)
@@ -66,6 +69,7 @@ class ArchiveReconciler:
             self._writers,
             upkeep.write_summaries,
             upkeep.audit_last_commit,
+            ReadCheckStep(),
             ArchiveGaps(),
             end_finished_rewrite,
             transit_key.destroy_dropped_keys,
@@ -79,6 +83,10 @@ class ArchiveReconciler:
     def lane(self, key: Key) -> str:
         """Each Archive has its own lane, so that a slow bucket delays no other."""
         return str(key)
+
+    def list_unknown_conditions(self, archive: Archive, reason: Reason, why: str) -> list[Condition]:
+        """The conditions that stop being true while the Archive's reconciliation fails, as ``Unknown``."""
+        return list_unknown_conditions(self._steps, archive, reason, why)
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """Reconcile the Archives with these keys."""

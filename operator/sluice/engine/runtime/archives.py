@@ -77,6 +77,7 @@ class OpenArchives:
         """Those that a restore has opened without damaged objects. No other reader may get them."""
         self._locks: dict[Key, asyncio.Lock] = {}
         self._stores: dict[Key, tuple[tuple[BucketAddress, BucketLock | None], ObjectStore]] = {}
+        self._stores_of_pods: dict[Key, tuple[BucketAddress, ObjectStore]] = {}
 
     def find(self, namespace: str, name: str) -> Archive:
         """The Archive of this name. Raises `WaitingError` if there is none, or its spec can't be read."""
@@ -100,12 +101,22 @@ class OpenArchives:
         self._open_with_consent.pop(key, None)
         self._locks.pop(key, None)
         self._stores.pop(key, None)
+        self._stores_of_pods.pop(key, None)
 
     def get_store(self, archive: Archive, access: ArchiveAccess) -> ObjectStore:
         """The Archive's store. It has clients and connections, so it is kept until address, login or lock change."""
         wanted, known = (access.bucket, access.lock), self._stores.get(archive.key)
         if known is None or known[0] != wanted:
             known = self._stores[archive.key] = wanted, self.open_store(*wanted)
+        return known[1]
+
+    async def get_store_of_pods(self, archive: Archive) -> ObjectStore:
+        """A store with the credentials in ``storage.secretName``, to test them. That Secret has to be named."""
+        if archive.spec.storage.secret_name is None:
+            raise ValueError("the operator can't take on the cloud identity of an Archive's pods")
+        address, known = await self.read_bucket(archive, for_pod=True), self._stores_of_pods.get(archive.key)
+        if known is None or known[0] != address:
+            known = self._stores_of_pods[archive.key] = address, self.open_store(address, None)
         return known[1]
 
     def read_clock_ms(self) -> int:

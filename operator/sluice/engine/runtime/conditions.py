@@ -196,6 +196,9 @@ async def write_paused(context: Context, resource: AnyResource, *, stopped: str 
     since = before.last_transition_time if before is not None and unchanged else format_time(context.clock())
     generation = before.observed_generation if before is not None else None
     paused = paused.model_copy(update={"last_transition_time": since, "observed_generation": generation})
+    if ConditionType.LOCKED.value in old:  # An Archive's locks end while nobody extends them.
+        unknown = make_condition(ConditionType.LOCKED, None, Reason.PAUSED, f"locks may end, since {message}")
+        (old[ConditionType.LOCKED.value],) = stamp_conditions(resource, context.clock(), [unknown])
     new = resource.status.model_copy(update={"conditions": [paused, *old.values()]})
     return await _write(context, resource, new)
 

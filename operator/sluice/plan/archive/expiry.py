@@ -90,6 +90,11 @@ def add_days(day: str, days: int) -> str:
     return (date.fromisoformat(day) + timedelta(days=days)).isoformat()
 
 
+def list_days(first: str, last: str) -> list[str]:
+    """The days from one to the other, both included."""
+    return [add_days(first, days) for days in range((date.fromisoformat(last) - date.fromisoformat(first)).days + 1)]
+
+
 def find_first_needed_day(first_commit_day: str, first_days: Mapping[str, str], kept: Collection[str]) -> str:
     """The first day whose keys a topic that isn't ``kept`` may need. ``first_days`` are those of unexpired chunks."""
     return min([first_commit_day, *(day for topic_id, day in first_days.items() if day and topic_id not in kept)])

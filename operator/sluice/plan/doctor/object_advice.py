@@ -71,6 +71,8 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.PARTITIONS_STUCK: Advice(Severity.WARNING, _NEW_POINTS, _WRITER),
     Reason.TOPICS_LEFT_OUT: Advice(Severity.WARNING, "restoring these topics after a disaster"),
     Reason.EXPIRY_DELAYED: Advice(Severity.NOTE, "deleting archived records that are older than keep"),
+    Reason.LOCKS_BEHIND: Advice(Severity.WARNING, "protecting held records in the bucket from deletion"),
+    Reason.READ_CHECK_FAILED: Advice(Severity.ERROR, "restores or replays from the archive; archiving goes on"),
     Reason.RECORDS_MISSED: Advice(Severity.WARNING, "replays and restores of these offsets"),
     Reason.RECORDS_MISSED_EARLIER: Advice(Severity.NOTE, "replays and restores of these offsets"),
     Reason.VERIFICATION_FAILED: Advice(Severity.ERROR, "replays and restores, if they need a damaged object"),
@@ -294,6 +296,9 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
                 is_unread = check["reason"] in (Reason.KAFKA_REFUSED, Reason.KAFKA_UNREACHABLE)
                 blocks = ADVICE[Reason.NO_EVIDENCE].blocks
                 yield replace(finding, severity=Severity.WARNING, blocks=blocks) if is_unread else finding
+    for protection in filter(None, map(conditions.get, ("Readable", "Locked"))):
+        if protection["status"] == "False":
+            yield from _diagnose_condition(key, protection, now)
     for risk in filter(None, map(conditions.get, ("PrincipalsManaged", "QuorumSpread", "PartitionsSpread"))):
         yield from _diagnose_condition(key, risk, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":

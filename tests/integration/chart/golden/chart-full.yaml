@@ -2044,6 +2044,30 @@ spec:
         description: Its root key got a new version {{ $value | humanizeDuration }} ago. Once the keyrings are under that
           version, earlier backups of Vault open nothing of the archive. This alert ends a day after the rotation.
         runbook_url: https://docs.example/runbooks/SluiceArchiveKeyRotated.md
+    - alert: SluiceArchiveUnreadable
+      expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Readable"})
+
+        '
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: Archive {{ $labels.namespace }}/{{ $labels.name }} can't be read as a restore or a replay reads it
+        description: Archiving goes on, but a restore or a replay from the archive would fail. The Archive's condition Readable
+          says which right is missing.
+        runbook_url: https://docs.example/runbooks/SluiceArchiveUnreadable.md
+    - alert: SluiceArchiveLocksBehind
+      expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Archive", type="Locked"})
+
+        '
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: Locks of Archive {{ $labels.namespace }}/{{ $labels.name }} may have ended
+        description: Held records, or objects that all records need, may be unlocked. The Archive's condition Locked says
+          why.
+        runbook_url: https://docs.example/runbooks/SluiceArchiveLocksBehind.md
     - alert: SluiceReplayFailed
       expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\

@@ -457,6 +457,28 @@ tests:
             value: 1
       - expr: count by (severity) (ALERTS{alertname="SluiceArchiveKeyRotated", alertstate="firing"})
         eval_time: 20m
+  - name: 'an archive fails its test of reading, and its locks fall behind'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="main",type="Readable",status="False",reason="ReadCheckFailed"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="held",type="Locked",status="False",reason="LocksBehind"}'
+        values: '1x70'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceArchiveUnreadable", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (name, severity) (ALERTS{alertname="SluiceArchiveUnreadable", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{severity="warning", name="main"}'
+            value: 1
+      - expr: count by (name) (ALERTS{alertname="SluiceArchiveLocksBehind", alertstate="firing"})
+        eval_time: 50m
+      - expr: count by (name, severity) (ALERTS{alertname="SluiceArchiveLocksBehind", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{severity="warning", name="held"}'
+            value: 1
   - name: 'a certificate ends soon'
     interval: 1m
     input_series:

@@ -126,6 +126,7 @@ class TestObjects:
     def test_reasons_that_only_objects_that_are_well_have_need_no_advice(self) -> None:
         silent = {
             "Ready",
+            "ReadCheckPassed",
             "Paused",
             "Running",
             "Kept",

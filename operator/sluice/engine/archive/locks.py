@@ -1,0 +1,221 @@
+"""The step that extends an archive's locks. Its progress is in ``status.locks``, so a restart repeats nothing."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Final
+
+from sluice.api.archive_locks import ArchiveLocks, LockedRange
+from sluice.api.base import Condition, ConditionType
+from sluice.api.duration import milliseconds
+from sluice.api.objects import Archive, Key
+from sluice.api.reasons import Reason
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.keyrings import LOCK_MARGIN_MS
+from sluice.archive.longer_locks import LockedBatch, lock_amendments, lock_commits
+from sluice.archive.store import HOUR_MS
+from sluice.engine.archive.expiry import find_held_topics
+from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
+from sluice.plan.archive.expiry import find_keep_in_force
+from sluice.plan.archive.health import read_time
+from sluice.plan.archive.locks import (
+    LockTerm,
+    choose_order,
+    choose_term_of_held,
+    end_round,
+    find_latest_end,
+    find_lead,
+    go_back_to,
+    hash_listings,
+    note_locked,
+    plan_round,
+)
+from sluice.plan.text import name_items
+from sluice.plan.times import format_time
+
+SECONDS: Final = 10.0
+"""A pass begins no further batch after this time."""
+_MARGIN: Final = timedelta(milliseconds=LOCK_MARGIN_MS)
+_CATCHING_UP: Final = (
+    "Sluice is extending them, and status.locks has its progress. If that stands still, check the bucket's speed"
+)
+
+
+@dataclass(frozen=True)
+class _StayingCommits:
+    """The commits whose first locks end soon or have ended, and the topics that need them."""
+
+    topic_ids: frozenset[str]
+    first: int
+    last: int
+    beyond_keep: timedelta
+
+
+@dataclass
+class _Findings:
+    """The results of one hour's look at the archive. ``keyrings_until`` is None until the keyrings are locked."""
+
+    state: object
+    staying: _StayingCommits | None
+    keyrings_until: int | None = None
+
+
+class LockStep(ReportingStep[Archive, ArchiveScan]):
+    """Extends the locks of keyrings and amendments, and of records that stay beyond ``keep``."""
+
+    fields = ("locks",)
+    conditions = (ConditionType.LOCKED,)
+
+    def __init__(self) -> None:
+        self._findings: dict[Key, _Findings] = {}
+
+    def wants(self, resource: Archive, /) -> bool:
+        """Only an Archive with a lock."""
+        return resource.spec.lock is not None
+
+    async def leave(self, key: Key, resource: Archive | None, why: DepartureReason, /) -> None:
+        """Drop what is remembered about an Archive."""
+        self._findings.pop(key, None)
+
+    def list_unknown_conditions(self, resource: Archive, reason: Reason, why: str, /) -> list[Condition]:
+        """``Locked``, if the Archive has it: locks end while its passes fail."""
+        if all(condition.type != ConditionType.LOCKED for condition in resource.status.conditions):
+            return []
+        message = "Sluice extends no locks now, so they may end: see the condition Ready"
+        return [make_condition(ConditionType.LOCKED, None, reason, message)]
+
+    async def run(self, scan: ArchiveScan, /) -> Reports:
+        """The condition ``Locked``."""
+        repository, now = scan.repository, scan.context.clock()
+        end_of_pass = asyncio.get_running_loop().time() + SECONDS
+        findings = await self._look(scan)
+        staying = findings.staying
+        locks = _plan_locks(scan, staying, now)
+        held_until = _to_ms(find_latest_end(locks.commits)) if locks.commits else 0
+        if findings.keyrings_until != held_until:
+            await repository.keyrings.extend_locks(held_until)
+            findings.keyrings_until = held_until
+        work = partial(_work_off, scan, end_of_pass)
+        count = repository.catalog.amendments.count
+        amendments = await work(locks.amendments, 1, count, partial(lock_amendments, repository))
+        commits = locks.commits
+        if commits is not None and staying is not None:
+            lock = partial(lock_commits, repository, staying.topic_ids)
+            commits = await work(commits, staying.first, staying.last, lock)
+        locks = locks.model_copy(update={"amendments": amendments, "commits": commits})
+        lapse = await _explain_lapse(scan, locks, staying, count)
+        condition = make_condition(
+            ConditionType.LOCKED, not lapse, Reason.LOCKS_BEHIND if lapse else Reason.KEPT, lapse or _describe(locks)
+        )
+        return {scan.archive.key: StepReport({"locks": locks}, [condition])}
+
+    async def _look(self, scan: ArchiveScan) -> _Findings:
+        """The findings of this hour. They are read again after a change of the spec, the amendments or a hold."""
+        archive, now = scan.archive, scan.context.archives.read_clock_ms()
+        holds = scan.context.index.of_cluster(scan.cluster.key, "RetentionHold")
+        versions = sorted((body["metadata"]["uid"], body["metadata"]["resourceVersion"]) for body in holds)
+        state = archive.uid, archive.generation, now // HOUR_MS, scan.repository.catalog.amendments.count, versions
+        known = self._findings.get(archive.key)
+        if known is None or known.state != state:
+            known = self._findings[archive.key] = _Findings(state, await _find_staying(scan, now))
+        return known
+
+
+def _to_ms(time: datetime) -> int:
+    return int(time.timestamp() * 1000)
+
+
+async def _find_staying(scan: ArchiveScan, now: int) -> _StayingCommits | None:
+    """The commits that need longer locks for held topics, for replays, or for the newest restore point."""
+    catalog, keep = scan.repository.catalog, milliseconds(find_keep_in_force(scan.archive))
+    lead = find_lead(timedelta(milliseconds=keep)) // timedelta(milliseconds=1)
+    if (last := await catalog.commit_at(now - keep + lead)) is None:
+        return None
+    expiry, topics = catalog.amendments.expiry, await catalog.topics()
+    topic_ids = {*expiry.delayed, *await find_held_topics(scan)}
+    if catalog.head is not None and catalog.head.point_commit <= last.number:
+        topic_ids = {topic.topic_id for topic in topics}
+    if not topic_ids:
+        return None
+    since = min((topic.first_ms for topic in topics if topic.topic_id in topic_ids), default=now)
+    first = min(map(expiry.first_commit_of, topic_ids))
+    return _StayingCommits(frozenset(topic_ids), first, last.number, timedelta(milliseconds=now - keep - since))
+
+
+def _plan_locks(scan: ArchiveScan, staying: _StayingCommits | None, now: datetime) -> ArchiveLocks:
+    """The status with the rounds that are due, and without what no longer counts as locked."""
+    spec, amendments = scan.archive.spec, scan.repository.catalog.amendments
+    bucket = " at ".join(filter(None, (spec.storage.url.rstrip("/"), spec.storage.endpoint)))
+    before = scan.archive.status.locks
+    before = before if before is not None and before.bucket == bucket else None
+    commits = listings = None
+    if staying is not None:
+        commits, listings = before.commits if before else None, hash_listings(amendments.replaced, staying.topic_ids)
+        if commits is not None and before is not None and (added := staying.topic_ids.difference(before.topic_ids)):
+            commits = go_back_to(commits, min(map(amendments.expiry.first_commit_of, added)))
+        is_rewritten = before is not None and listings not in (None, before.listings)
+        commits = plan_round(commits, choose_term_of_held(now, staying.beyond_keep), again=is_rewritten)
+    lock = scan.repository.store.lock
+    needed = read_time(lock.compute_end(_to_ms(now)) if lock else _to_ms(now)) + _MARGIN
+    needed = max(needed, find_latest_end(commits)) if commits else needed
+    return ArchiveLocks(
+        bucket=bucket,
+        amendments=plan_round(before.amendments if before else None, LockTerm(needed, needed + _MARGIN)),
+        commits=commits,
+        topic_ids=sorted(staying.topic_ids) if staying else [],
+        listings=listings,
+    )
+
+
+async def _work_off(
+    scan: ArchiveScan,
+    end_of_pass: float,
+    locked: LockedRange,
+    first: int,
+    last: int,
+    lock: Callable[[int, int, int], Awaitable[LockedBatch]],
+) -> LockedRange:
+    """Lock one batch, and more while the pass has time. A lost object must not cost the others their locks."""
+    order = choose_order(locked, first, last)
+    while order is not None:
+        batch = await lock(order.first, order.last, _to_ms(order.until))
+        if batch.damaged:
+            message = (
+                f"Sluice can't extend the locks of {name_items('object', batch.damaged)}, or of what they name, since"
+                " they are missing or damaged. Put them back from a copy of the bucket; the next extension locks them"
+            )
+            scan.context.events.publish(scan.archive, "Warning", Reason.ARCHIVE_DAMAGED, message, action="Lock")
+        locked = note_locked(locked, order, batch.last)
+        order = choose_order(locked, first, last)
+        if order is not None and asyncio.get_running_loop().time() >= end_of_pass:
+            return locked
+    return end_round(locked)
+
+
+async def _explain_lapse(scan: ArchiveScan, locks: ArchiveLocks, staying: _StayingCommits | None, count: int) -> str:
+    """The message for locks that may have ended, or end within an hour. Empty if all are in force."""
+    soon = scan.context.archives.read_clock_ms() + HOUR_MS
+    if locks.amendments.last < count or _to_ms(locks.amendments.until) <= soon:
+        return f"the locks of the archive's amendments may have ended. {_CATCHING_UP}"
+    if locks.commits is None or staying is None:
+        return ""
+    is_behind = _to_ms(locks.commits.until) <= soon
+    if not is_behind and (waiting := max(staying.first, locks.commits.last + 1)) <= staying.last:
+        try:
+            written = (await scan.repository.catalog.read_commit(waiting)).time_ms
+        except DamagedArchiveError:  # The next batch reports it.
+            written = 0
+        is_behind = written + milliseconds(find_keep_in_force(scan.archive)) <= soon
+    return f"the locks of records that stay beyond keep may have ended. {_CATCHING_UP}" if is_behind else ""
+
+
+def _describe(locks: ArchiveLocks) -> str:
+    if locks.commits is None:
+        return ""
+    return f"records that stay beyond keep are locked until {format_time(locks.commits.until)} or longer"

@@ -1,0 +1,76 @@
+"""Tests that an archive can be read in the ways of a restore and of a replay, long before either is needed."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import Archive, Key
+from sluice.api.reasons import Reason
+from sluice.archive.bucket_check import check_reading, check_signed_url
+from sluice.archive.errors import ArchiveError, BucketRefusedError
+from sluice.archive.identity import IDENTITY_NAME
+from sluice.archive.store import ObjectStore
+from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
+
+_EVERY: Final = timedelta(hours=1)
+_PASSED: Final = "Sluice has read the bucket by a signed URL, as a replay does"
+_AS_RESTORE: Final = ", and with spec.storage.secretName, as a restore does"
+_WITH_IDENTITY: Final = (
+    ". A restore reads with the cloud identity of spec.template, which only a pod can test: set spec.verify.schedule"
+)
+
+
+async def check_readers(context: Context, archive: Archive, store: ObjectStore, name: str) -> None:
+    """Read an object with the credentials of the Archive's pods, and by a URL that the operator's ``store`` signs."""
+    storage = archive.spec.storage
+    has_own_secret = storage.secret_name is not None and storage.operator_secret_name is not None
+    try:
+        data = await check_reading(await context.archives.get_store_of_pods(archive) if has_own_secret else store, name)
+    except BucketRefusedError as error:
+        whose = "spec.storage.secretName" if storage.secret_name else "the operator's credentials"
+        raise BucketRefusedError(
+            f"a restore would fail, since the bucket can't be read with {whose}: {error}"
+        ) from None
+    await check_signed_url(store, name, data)
+
+
+@dataclass(frozen=True)
+class _Passed:
+    state: object
+    time: datetime
+
+
+class ReadCheckStep(ReportingStep[Archive, ArchiveScan]):
+    """Repeats the test each hour, since rights change. After a failure it tests in each pass; the writer goes on."""
+
+    conditions = (ConditionType.READABLE,)
+
+    def __init__(self) -> None:
+        self._passed: dict[Key, _Passed] = {}
+
+    async def leave(self, key: Key, resource: Archive | None, why: DepartureReason, /) -> None:
+        """Drop what is remembered about an Archive."""
+        self._passed.pop(key, None)
+
+    async def run(self, scan: ArchiveScan, /) -> Reports:
+        """The condition ``Readable``."""
+        archive, store, now = scan.archive, scan.repository.store, scan.context.clock()
+        state = archive.uid, archive.generation, id(store)  # other credentials give another store
+        passed = self._passed.pop(archive.key, None)
+        if passed is None or passed.state != state or abs(now - passed.time) >= _EVERY:
+            try:
+                await check_readers(scan.context, archive, store, IDENTITY_NAME)
+            except ArchiveError as error:
+                failed = make_condition(ConditionType.READABLE, False, Reason.READ_CHECK_FAILED, str(error))
+                return {archive.key: StepReport(conditions=[failed])}
+            passed = _Passed(state, now)
+        self._passed[archive.key] = passed
+        message = _PASSED + (_AS_RESTORE if archive.spec.storage.secret_name else _WITH_IDENTITY)
+        condition = make_condition(ConditionType.READABLE, True, Reason.READ_CHECK_PASSED, message)
+        return {archive.key: StepReport(conditions=[condition])}
