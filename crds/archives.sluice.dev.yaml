@@ -59,7 +59,7 @@ spec:
                 properties:
                   all:
                     type: boolean
-                    description: All topics, except for Kafka's internal ones.
+                    description: All topics, except for internal ones such as `__consumer_offsets`.
                   names:
                     description: Names of topics in Kafka.
                     items:
@@ -257,6 +257,15 @@ spec:
               keep:
                 description: How long records and restore points stay in the archive, such as `400d`. A record stays until
                   the last restore point that has it expires.
+                maxLength: 32
+                type: string
+                x-kubernetes-validations:
+                - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
+                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
+                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+              lateAfter:
+                description: Age of the newest restore point from which the Archive isn't `Ready`. The alert `SluiceArchiveBehind`
+                  fires eight minutes later. A partition with an open transaction may be 15 minutes older.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -612,6 +621,16 @@ spec:
                 : self.keep.indexOf(''y'')) + 1, self.keep.indexOf(''d''))) * 86400000 : 0) + duration(self.keep.substring((self.keep.contains(''d'')
                 ? self.keep.indexOf(''d'') : (self.keep.contains(''w'') ? self.keep.indexOf(''w'') : self.keep.indexOf(''y'')))
                 + 1) + ''0s'').getMilliseconds() >= 86400000'
+            - fieldPath: .lateAfter
+              message: 'lateAfter is so short that a healthy Archive would be late: set at least 1m'
+              rule: '!has(self.lateAfter) || !self.lateAfter.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
+                || (self.lateAfter.contains(''y'') ? int(self.lateAfter.substring(0, self.lateAfter.indexOf(''y''))) * 31536000000
+                : 0) + (self.lateAfter.contains(''w'') ? int(self.lateAfter.substring(self.lateAfter.indexOf(''y'') + 1, self.lateAfter.indexOf(''w'')))
+                * 604800000 : 0) + (self.lateAfter.contains(''d'') ? int(self.lateAfter.substring((self.lateAfter.contains(''w'')
+                ? self.lateAfter.indexOf(''w'') : self.lateAfter.indexOf(''y'')) + 1, self.lateAfter.indexOf(''d''))) * 86400000
+                : 0) + duration(self.lateAfter.substring((self.lateAfter.contains(''d'') ? self.lateAfter.indexOf(''d'') :
+                (self.lateAfter.contains(''w'') ? self.lateAfter.indexOf(''w'') : self.lateAfter.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()
+                >= 60000'
           status:
             description: The archive in the bucket, and how far it has come.
             properties:
@@ -706,10 +725,46 @@ spec:
                 required:
                 - oldest
                 type: object
+              heldBack:
+                description: Partitions of the newest restore point that end before an open transaction.
+                properties:
+                  count:
+                    description: Their number.
+                    type: integer
+                    format: int64
+                  partitions:
+                    description: The first 20 of them.
+                    items:
+                      type: string
+                    type: array
+                  since:
+                    description: Time up to which the point has all their records. It has all groups' offsets as of this time.
+                    format: date-time
+                    type: string
+                required:
+                - count
+                - partitions
+                - since
+                type: object
               topics:
                 type: integer
-                description: Number of topics that are archived.
+                description: Number of topics that are archived, with Sluice's own.
                 format: int64
+              topicNames:
+                description: Names of the archived topics, without Sluice's own. The list ends at 500 kB.
+                items:
+                  type: string
+                type: array
+              ownTopics:
+                description: Sluice's own topics that are archived.
+                items:
+                  type: string
+                type: array
+              internalTopics:
+                description: Topics that `spec.topics` matches, but that are internal and so left out.
+                items:
+                  type: string
+                type: array
               rootKey:
                 type: string
                 description: Fingerprint or version of the root key that all keyrings are under.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kafka.record.memory_records import MemoryRecords
@@ -34,13 +34,19 @@ async def begin_timeline(store: ObjectStore, number: int, kafka_id: str) -> None
 
 
 def write_topics(
-    file: Path, names: Mapping[str, str], in_kafka: Iterable[str] = (), *, days: int = 8, keyless: Iterable[str] = ()
+    file: Path,
+    names: Mapping[str, str],
+    in_kafka: Iterable[str] = (),
+    *,
+    days: int = 8,
+    keyless: Iterable[str] = (),
+    future_ms: int = 0,
 ) -> None:
     """Replace the file of topics at once, as a kubelet does."""
     now_ms, before = int(time.time() * 1000), WriterTopics.from_bytes(file.read_bytes()) if file.exists() else None
     ids = [KeyId(id_, format_key_day(now_ms + day * _DAY_MS)) for id_ in names.keys() - keyless for day in range(days)]
     topics = WriterTopics.update(before, names, list(in_kafka), {one: derive_test_key(one) for one in ids}, INDEX_KEYS)
-    file.with_suffix(".new").write_bytes(topics.to_bytes())
+    file.with_suffix(".new").write_bytes(replace(topics, future_ms=future_ms).to_bytes())
     file.with_suffix(".new").replace(file)
 
 

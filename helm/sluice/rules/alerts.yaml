@@ -516,15 +516,18 @@ groups:
           runbook_url: docs/runbooks/SluiceHoldBroken.md
       - alert: SluiceArchiveBehind
         expr: |
-          time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds) > 300
-        for: 5m
+          abs(time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds))
+            > max by (namespace, name) (sluice_archive_late_after_seconds)
+          or
+          max by (namespace, name) (sluice_object_ready{kind="Archive", reason=~"PartitionsStuck|ClockSkew"} == 0)
+        for: 8m
         labels:
           severity: critical
         annotations:
           summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} has no recent restore point"
           description: >-
-            A disaster would cost the records of the last {{ $value | humanizeDuration }}. The Archive's condition Ready
-            says why.
+            The newest restore point is older than the Archive's spec.lateAfter, lacks a partition's recent records, or
+            has a wrong time. A disaster would cost all that came after it. The Archive's condition Ready says why.
           runbook_url: docs/runbooks/SluiceArchiveBehind.md
       - alert: SluiceArchiveIncomplete
         expr: |

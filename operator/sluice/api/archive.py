@@ -39,6 +39,7 @@ REPLACE_KEYS_ANNOTATION: Final = f"{GROUP}/replace-keys"
 KEYS_REPLACED_BY: Final = f"{GROUP}/keys-replaced-by"
 """Admission records in it who has asked for that."""
 SHORTEST_KEEP_MS: Final = 86_400_000
+_SHORTEST_LATE_AFTER_MS: Final = 60_000
 
 SecretName = Annotated[str, Field(min_length=1, max_length=253)]
 ServerUrl = Annotated[
@@ -61,7 +62,9 @@ class ArchiveTopics(Model):
         )
     )
 
-    all: bool | None = Field(default=None, description="All topics, except for Kafka's internal ones.")
+    all: bool | None = Field(
+        default=None, description="All topics, except for internal ones such as `__consumer_offsets`."
+    )
     names: list[TopicName] = Field(
         default_factory=list,
         max_length=1000,
@@ -191,6 +194,11 @@ class ArchiveSpec(Model):
             "keep is less than a day (m means minutes): set at least 1d",
             field_path=".keep",
         ),
+        cel(
+            f"!has(self.lateAfter) || !{is_duration_in_cel('self.lateAfter')} || {length_in_cel('self.lateAfter')} >= {_SHORTEST_LATE_AFTER_MS}",
+            "lateAfter is so short that a healthy Archive would be late: set at least 1m",
+            field_path=".lateAfter",
+        ),
     )
 
     cluster_ref: ClusterReference = Field(description="The cluster to archive. It has to be in the same namespace.")
@@ -201,6 +209,11 @@ class ArchiveSpec(Model):
     encryption: ArchiveEncryption = Field(description="The root key. Without it, nobody can read the archive.")
     keep: Duration = Field(
         description="How long records and restore points stay in the archive, such as `400d`. A record stays until the last restore point that has it expires."
+    )
+    late_after: Duration = Field(
+        default="2m",
+        description="Age of the newest restore point from which the Archive isn't `Ready`. The alert `SluiceArchiveBehind` fires eight minutes later. A partition with an open transaction may be 15 minutes older.",
+        json_schema_extra=omit_default(),
     )
     lock: ArchiveLock | None = Field(
         default=None,
@@ -236,6 +249,16 @@ class CommitMark(Model):
 
     number: int = Field(description="Its number.")
     hash: str = Field(description="SHA-256 of its object, which covers all commits before.")
+
+
+class HeldBackPartitions(Model):
+    """Partitions that a restore point has only up to an open transaction."""
+
+    count: int = Field(description="Their number.")
+    partitions: list[str] = Field(description="The first 20 of them.")
+    since: Timestamp = Field(
+        description="Time up to which the point has all their records. It has all groups' offsets as of this time."
+    )
 
 
 class VerificationStatus(Model):
@@ -321,7 +344,18 @@ class ArchiveStatus(Status):
         default=None, description="Time of the newest restore point. A disaster would cost what came after it."
     )
     older_points: OlderPoints | None = Field(default=None, description="How far back restore points reach.")
-    topics: int | None = Field(default=None, description="Number of topics that are archived.")
+    held_back: HeldBackPartitions | None = Field(
+        default=None, description="Partitions of the newest restore point that end before an open transaction."
+    )
+    topics: int | None = Field(default=None, description="Number of topics that are archived, with Sluice's own.")
+    topic_names: list[str] = Field(
+        default_factory=list,
+        description="Names of the archived topics, without Sluice's own. The list ends at 500 kB.",
+    )
+    own_topics: list[str] = Field(default_factory=list, description="Sluice's own topics that are archived.")
+    internal_topics: list[str] = Field(
+        default_factory=list, description="Topics that `spec.topics` matches, but that are internal and so left out."
+    )
     root_key: str | None = Field(
         default=None, description="Fingerprint or version of the root key that all keyrings are under."
     )

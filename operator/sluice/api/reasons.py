@@ -181,6 +181,7 @@ class Reason(StrEnum):
     RECORDS_MISSED = "RecordsMissed"
     RECORDS_MISSED_EARLIER = "RecordsMissedEarlier"
     PARTITIONS_STUCK = "PartitionsStuck"
+    CLOCK_SKEW = "ClockSkew"
     VERIFIED = "Verified"
     VERIFICATION_FAILED = "VerificationFailed"
     RECORDS_DAMAGED = "RecordsDamaged"

@@ -158,7 +158,8 @@ def decode_commit(
     if wanted is not None:
         positions = [row for row in positions if topics[row[0]] in wanted]
         gaps = [gap for gap in gaps if gap.place.topic_id in wanted]
-        point = point and {**point, "topics": [], "groups": {}, "acls": [], "others": 0, "other_names": []}
+        empty = {"topics": [], "groups": {}, "acls": [], "others": 0, "other_names": [], "held_back": []}
+        point = point and point | empty
     return ArchiveCommit(
         number=require_type(int, document["number"]),
         previous=require_type(str, document["previous"]),
@@ -196,6 +197,7 @@ def _encode_point(point: RestorePoint, topics: IndexTable[str]) -> Document:
         "others": point.others,
         "other_names": list(point.other_names),
         "sizes": [(topics[t.topic_id], *t.sizes) for t in point.topics if t.sizes],
+        **({"held_back": _encode_offsets(point.held_back, topics)} if point.held_back else {}),
     }
 
 
@@ -220,6 +222,7 @@ def _decode_point(point: Document, topics: Mapping[int, str]) -> RestorePoint:
         [AclBinding(*(require_type(str, part) for part in acl)) for acl in point["acls"]],
         require_type(int, point["others"]),
         tuple(require_type(str, name) for name in point["other_names"]),
+        _decode_offsets(point.get("held_back", []), topics),
     )
 
 

@@ -235,6 +235,11 @@ class Metrics:
             "Time at which an Archive's root key in Vault or OpenBao last got a new version. Earlier backups lack it.",
             ["namespace", "name"],
         )
+        self.archive_late_after = gauge(
+            "sluice_archive_late_after_seconds",
+            "An Archive's spec.lateAfter: the age from which its newest restore point is late.",
+            ["namespace", "name"],
+        )
         self.glass_broken = ObjectCounter(
             "sluice_replay_glass_broken_total",
             "Replays, erasures and restores that somebody started without the approvals that they need. A series"

@@ -20,7 +20,8 @@ class RestoredTopics:
     Attributes:
         new_ids: each restored topic's id in this Kafka, by each of its former ids.
         completed_at: when the restore ended; None if there was none.
-        older_point: the time of the restore point, if it wasn't the newest. The ledger is newer than that.
+        older_point: the time of the restore point, if it wasn't the newest, or else of its held-back partitions.
+            The ledger is newer than that.
         is_complete: False if the restore was abandoned, so that the topics may lack records.
     """
 

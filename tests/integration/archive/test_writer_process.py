@@ -136,6 +136,45 @@ def test_each_committed_record_is_archived_once_over_kills_and_a_zombie(writers:
     assert not asyncio.run(writers.archive.refresh()).gaps
 
 
+def test_points_go_on_up_to_an_open_transaction_with_offsets_that_skip_no_output(writers: WriterProcesses) -> None:
+    kafka, source, sink, group = writers.kafka, writers.add_topic(1), writers.add_topic(1), f"{writers.group}.job"
+    read, written = (PartitionId(writers.ids[name], 0) for name in (source, sink))
+    slow, quick = (
+        producer(kafka, **{"transactional.id": f"{group}.{name}", "transaction.timeout.ms": 900_000}) for name in "ab"
+    )
+    reader = Consumer({"bootstrap.servers": kafka.bootstrap, "group.id": group})
+
+    def process(offset: int) -> None:
+        quick.begin_transaction()
+        quick.produce(sink, b"output", partition=0)
+        done = [TopicPartition(source, 0, offset)]
+        quick.send_offsets_to_transaction(done, reader.consumer_group_metadata(), PATIENCE)
+        quick.commit_transaction(PATIENCE)
+
+    def describe(archive) -> tuple | None:
+        """Of the newest point: the ends of source and sink, the job's offset, and what is held back."""
+        for point in archive.points[-1:]:
+            ends = {topic.name: topic.ends[0] for topic in point.topics}
+            return ends.get(source), ends.get(sink), point.groups.get(group, {}).get(read), list(point.held_back)
+        return None
+
+    for client in (slow, quick):
+        client.init_transactions(PATIENCE)
+    fill(kafka, source, 10, codec="none")
+    process(4)
+    writers.start()
+    writers.until(lambda archive: describe(archive) == (10, 2, 4, []), "a whole point")
+    slow.begin_transaction()
+    slow.produce(sink, b"open", partition=0)
+    assert slow.flush(PATIENCE) == 0
+    process(8)
+    fill(kafka, source, 10, codec="none")
+    writers.until(lambda archive: describe(archive) == (20, 2, 4, [written]), "a point beside the transaction")
+    slow.commit_transaction(PATIENCE)
+    writers.until(lambda archive: describe(archive) == (20, 6, 8, []), "a whole point again")
+    reader.close()
+
+
 def test_it_names_an_open_transaction_takes_up_more_and_records_groups_and_gaps(writers: WriterProcesses) -> None:
     kafka, blocked = writers.kafka, writers.add_topic(1)
     client = producer(kafka, **{"transactional.id": writers.group, "transaction.timeout.ms": 900_000})

@@ -93,6 +93,7 @@ SHOWN_WITH_KAFKA: Final = {
 """For each metric, the test that asserts its value while a real Kafka is in the state that the metric is to show."""
 NOT_FROM_KAFKA: Final = {
     "sluice_archive_key_rotation_timestamp_seconds",
+    "sluice_archive_late_after_seconds",
     "sluice_certificate_not_after_timestamp_seconds",
     "sluice_certificate_renewal_timestamp_seconds",
     "sluice_kubernetes_requests_total",

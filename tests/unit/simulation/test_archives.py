@@ -18,6 +18,25 @@ def test_a_writer_that_was_frozen_over_midnight_commits_nothing_under_the_key_of
         simulation.faults.skip(time="2d")
 
 
+def test_a_restore_beside_a_long_transaction_has_the_other_topics_and_tells_what_is_older():
+    with story("disasters", 3) as simulation:
+        simulation.clients.start_connector(then=0)
+        simulation.lateness.run_transactional_job(name="orders", seconds=130, then=0)
+        simulation.disasters.lose_everything(point="newest", order=0, then=60)
+        restore = simulation.get_status(CLUSTER)["restore"]
+        assert restore["phase"] == "Completed"
+        assert any(text.startswith("partitions orders-0, orders-1 end before an open") for text in restore["warnings"])
+        assert simulation.kafka.topics["__connect_offsets"].partitions[0].records()
+
+
+@pytest.mark.parametrize("error", ["3d", "400d"])
+def test_an_archive_goes_on_and_expires_after_a_clock_that_was_ahead(error):
+    with story("archives", 1) as simulation:
+        simulation.clocks.run_on_wrong_clock(error=error)
+        assert simulation.storage.keep == "3d"
+        simulation.expiry.outlive_keep()
+
+
 def test_an_erasure_hides_archived_records_that_an_unclean_election_has_lost():
     with story("archives", 1) as simulation:
         for then in (0, 0, 12):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from sluice.api.archive import VERIFY_ANNOTATION
+from sluice.api.archive import VERIFY_ANNOTATION, ArchiveStatus
 from sluice.api.base import PAUSED_ANNOTATION, Condition, ConditionType
 from sluice.api.objects import Archive
 from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
@@ -17,9 +17,11 @@ from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_t
 from sluice.cli.printing import format_duration, format_output
 from sluice.kube.client import Kube
 from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.text import format_count
 from sluice.plan.times import format_time
 
 _POLL_SECONDS: Final = 1.0
+_MOST_NAMES: Final = 20
 
 
 @with_kubernetes
@@ -52,10 +54,14 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     if status.timeline is not None:
         yield "Timeline", f"{status.timeline}, of Kafka {status.kafka_id}"
     yield "Restore point", date(status.restore_point) if status.restore_point else "none"
+    if (held := status.held_back) is not None:
+        names = _join_names(held.partitions, held.count)
+        yield "Held back", f"{names} by open transactions; these and all groups' offsets are of {date(held.since)}"
     if (points := status.older_points) is not None:
         yield "Oldest point", date(points.oldest)
         yield "Whole points", describe_since(points.whole_since, "may lack records")
         yield "Exact points", describe_since(points.exact_since, "may be inexact for compacted topics")
+    yield from _list_topics(status)
     if status.last_commit is not None:
         yield "Last commit", f"{status.last_commit.number}, with the hash {status.last_commit.hash}"
     yield "Keep", spec.keep + (f", locked in {spec.lock.value} mode" if spec.lock else ", not locked")
@@ -70,6 +76,26 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
             yield one.type, one.status + (f": {one.message}" if one.message else "")
     if not status.conditions:
         yield ConditionType.READY, "the operator hasn't looked at it yet"
+
+
+def _list_topics(status: ArchiveStatus) -> Iterator[tuple[str, str]]:
+    if status.topics is None or not (status.topic_names or status.own_topics):  # an earlier release only counts
+        return
+    count = status.topics - len(status.own_topics)
+    hint = " (-o json lists them)" if count > _MOST_NAMES else ""
+    yield "Topics", f"{count:,}: {_join_names(status.topic_names, count)}{hint}" if count else "none but Sluice's own"
+    if status.own_topics:
+        yield "Sluice's topics", ", ".join(status.own_topics)
+    if status.internal_topics:
+        yield (
+            "Left out",
+            f"{', '.join(status.internal_topics)} ({format_count(len(status.internal_topics), 'internal topic')})",
+        )
+
+
+def _join_names(names: Sequence[str], count: int) -> str:
+    shown = names[:_MOST_NAMES]
+    return ", ".join(shown) + (f" and {count - len(shown):,} more" if count > len(shown) else "")
 
 
 def find_condition(archive: Archive, type_: ConditionType) -> Condition | None:

@@ -27,6 +27,7 @@ from sluice.plan.archive.timelines import TimelineRefusal, choose_timeline, choo
 from sluice.plan.read_only import is_read_only
 
 AGAIN_SECONDS: Final = 10.0
+_NO_TOPICS: Final = dict.fromkeys(("topics", "topicNames", "ownTopics", "internalTopics"))
 
 
 async def check_spec(scan: ArchiveScan) -> None:
@@ -129,14 +130,13 @@ async def follow_timeline(scan: ArchiveScan) -> None:
     """Step: go on only if the newest timeline is this Kafka's, or may become so."""
     catalog, archive = scan.repository.catalog, scan.archive
     timelines = catalog.amendments.timelines
-    point = scan.point
     chosen = choose_timeline(
         archive,
         timelines,
         scan.kafka_id,
         scan.cluster.status.restore,
         last_commit=read_time(catalog.head.time_ms) if catalog.head else None,
-        last_point=read_time(point.point.time_ms) if point and point.point else None,
+        last_point=scan.point,
         now=scan.context.clock(),
     )
     takes_over = isinstance(chosen, NewTimeline) and timelines and chosen != timelines[-1]
@@ -144,7 +144,7 @@ async def follow_timeline(scan: ArchiveScan) -> None:
         chosen = TimelineRefusal(f"{scan.cluster.key} has yet to tell whether its Kafka is half restored", passes=True)
     if isinstance(chosen, TimelineRefusal):
         await stop_writer(scan)
-        await scan.store({"timeline": timelines[-1].number, "kafkaId": timelines[-1].kafka_id, "topics": None})
+        await scan.store({"timeline": timelines[-1].number, "kafkaId": timelines[-1].kafka_id, **_NO_TOPICS})
         if chosen.passes:
             raise WaitingError(Reason.PROGRESSING, chosen.message, AGAIN_SECONDS)
         raise UserError(Reason.OTHER_TIMELINE, chosen.message, AGAIN_SECONDS)

@@ -10,6 +10,7 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase
+from sluice.archive.commit_times import explain_misdated_commit, find_last_old_commit
 from sluice.archive.needed_commits import find_uncovered_topics
 from sluice.archive.store import DAY_MS
 from sluice.engine.archive.deletion import DailyDeletions
@@ -75,7 +76,12 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
             scan.context.events.publish(scan.archive, "Warning", Reason.EXPIRY_DELAYED, delay, action="Expire")
             state = ArchiveRetention(keep=keep, checked_at=now, delay=delay)
         elif turn is ExpiryTurn.DUE:
-            state = ArchiveRetention(keep=keep, checked_at=now, delay=await _expire(scan, keep) or None)
+            now_ms = scan.context.archives.read_clock_ms()
+            delays = (
+                await _expire(scan, keep),
+                await explain_misdated_commit(catalog, now_ms - milliseconds(keep), now_ms),
+            )
+            state = ArchiveRetention(keep=keep, checked_at=now, delay="; ".join(filter(None, delays)) or None)
         if state != before:
             await scan.store({"retention": {"delay": None, **state.manifest()}})
         left = await self._deletions.advance(scan, state.checked_at)
@@ -91,13 +97,13 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     """Add the day's expiry to the archive. Returns the reasons for which something older than ``keep`` stays."""
     context, catalog, archive_id = scan.context, scan.repository.catalog, scan.repository.identity.archive_id
     now, head = context.archives.read_clock_ms(), catalog.head
-    if head is None or (last := await catalog.commit_at(now - milliseconds(keep))) is None:
+    if head is None or (last := await find_last_old_commit(catalog, now - milliseconds(keep), now)) is None:
         return ""
     for body in context.index.list("MessagingCluster"):
         restore = (body.get("status") or {}).get("restore") or {}
         if (restore.get("archiveId"), restore.get("phase")) == (archive_id, RestorePhase.RUNNING):
             return f"nothing expires while {key_of(body)} is being restored from the archive"
-    if (point := await catalog.find_point()) is None or now - head.time_ms > DAY_MS:
+    if (point := await catalog.find_point()) is None or abs(now - head.time_ms) > DAY_MS:
         return "nothing expires while the writer takes no restore points, or has another time: see the condition Ready"
     first = max(min(last.number + 1, point.number), catalog.amendments.expiry.first_commit)
     reasons = dict.fromkeys(

@@ -26,6 +26,7 @@ class ArchiveScan(ClusterScan[Archive]):
         found: the archive in the bucket; None until there is one.
         point: the commit with its newest restore point.
         damage: set by `follow_repairs`.
+        is_writer_behind: whether the writer's clock is behind the operator's.
         kafka_id: set with ``cluster`` and ``admin``.
         timeline: set by `follow_timeline`. Steps after it run only while this Archive may write.
         selection: set by `select_archived_topics`.
@@ -35,6 +36,7 @@ class ArchiveScan(ClusterScan[Archive]):
     found: ArchiveRepository | None = None
     point: ArchiveCommit | None = None
     damage: Mapping[PartitionId, PartitionDamage] = field(default_factory=dict)
+    is_writer_behind: bool = False
     kafka_id: str = field(init=False)
     timeline: NewTimeline = field(init=False)
     selection: ArchiveSelection = field(init=False)

@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.base import ConditionType
+from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.catalog import Catalog
@@ -16,19 +17,36 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import AnyStep, DepartureReason, ReportingStep, Reports, StepReport
+from sluice.plan.archive.clocks import CommitSighting, note_sighting
 from sluice.plan.archive.commits import Gap
-from sluice.plan.archive.health import assess_writer, describe_gaps, describe_stuck, read_time
-from sluice.plan.text import format_count, name_items
+from sluice.plan.archive.health import (
+    ObservedWriter,
+    assess_selection,
+    assess_writer,
+    describe_gaps,
+    describe_stuck,
+    find_stuck,
+    read_time,
+)
+from sluice.plan.archive.held_back import summarize_held_back
 from sluice.plan.times import format_time
 
 _EVERY: Final = timedelta(minutes=1)
+_LONGEST_LATE_AFTER_MS: Final = 36_500 * DAY_MS
+"""A duration can be longer than a timedelta."""
 _OF_READY: Final = (ConditionType.READY, ConditionType.RECONCILING, ConditionType.STALLED)
 
 
 def measure_restore_point(context: Context, archive: Archive, point: datetime | None) -> None:
-    """Set the metric. It stays while the bucket can't be read, so that its age grows."""
+    """Set the metrics. They stay while the bucket can't be read, so that the point's age grows."""
     series = {} if point is None else {(archive.namespace, archive.name): point.timestamp()}
     context.metrics.replace(archive.key, context.metrics.archive_restore_point, dict(series.items()))
+    late_after = _read_late_after(archive).total_seconds()
+    context.metrics.replace(archive.key, context.metrics.archive_late_after, dict.fromkeys(series, late_after))
+
+
+def _read_late_after(archive: Archive) -> timedelta:
+    return timedelta(milliseconds=min(milliseconds(archive.spec.late_after), _LONGEST_LATE_AFTER_MS))
 
 
 class ArchiveStatusWriter:
@@ -37,23 +55,34 @@ class ArchiveStatusWriter:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._noted: dict[Key, datetime] = {}
+        self._sightings: dict[Key, CommitSighting] = {}
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered about an Archive."""
         self._noted.pop(key, None)
+        self._sightings.pop(key, None)
 
     async def note_last_commit(self, scan: ArchiveScan) -> None:
         """Step: tell the newest restore point and remember the newest commit, also of an archive that is only read."""
         if scan.found is None or (head := scan.found.catalog.head) is None:
             return
         archive, now = scan.archive, self._context.clock()
+        sighting = note_sighting(self._sightings.get(archive.key), head, self._context.archives.read_clock_ms())
+        self._sightings[archive.key], scan.is_writer_behind = sighting, sighting.is_writer_behind
         scan.point = head if head.point else await scan.found.catalog.find_point()
         point = read_time(scan.point.point.time_ms) if scan.point and scan.point.point else None
         measure_restore_point(self._context, archive, point)
-        is_late = point is not None and (archive.status.restore_point or point - 2 * _EVERY) <= point - 2 * _EVERY
-        if is_late or now - self._noted.get(archive.key, now - _EVERY) >= _EVERY:
-            mark = {"number": head.number, "hash": head.digest}
-            await scan.store({"lastCommit": mark, "restorePoint": format_time(point) if point else None})
+        shown = archive.status.restore_point
+        is_outdated = point is not None and (shown is None or abs(point - shown) >= 2 * _EVERY)
+        if is_outdated or abs(now - self._noted.get(archive.key, now - _EVERY)) >= _EVERY:
+            held_back = summarize_held_back(scan.point.point) if scan.point and scan.point.point else None
+            await scan.store(
+                {
+                    "lastCommit": {"number": head.number, "hash": head.digest},
+                    "restorePoint": format_time(point) if point else None,
+                    "heldBack": held_back.manifest() if held_back else None,
+                }
+            )
             self._noted[archive.key] = now
 
     async def write(self, scan: ArchiveScan, steps: Sequence[AnyStep[ArchiveScan]]) -> None:
@@ -63,17 +92,15 @@ class ArchiveStatusWriter:
             commit if commit is not None and commit.timeline == scan.timeline.number else None
             for commit in (scan.repository.catalog.head, scan.point)
         )
-        point = read_time(last.point.time_ms) if last and last.point else None
-        reason, message = assess_writer(head, point, archive.status.writer_since or now, scan.trouble, now)
+        since, late_after = archive.status.writer_since or now, _read_late_after(archive)
+        writer = ObservedWriter(head, last.point if last else None, since, scan.trouble, scan.is_writer_behind)
+        reason, message = assess_writer(writer, late_after, now)
+        why, lacks = assess_selection(selection, last)
         own = [
-            make_condition(ConditionType.STUCK, True, Reason.PARTITIONS_STUCK, describe_stuck(head))
-            if head is not None and head.stuck
+            make_condition(ConditionType.STUCK, True, Reason.PARTITIONS_STUCK, describe_stuck(stuck))
+            if (stuck := find_stuck(writer, late_after, now))
             else make_condition(ConditionType.STUCK, False, Reason.UP_TO_DATE),
-            make_condition(
-                ConditionType.ALL_TOPICS_ARCHIVED, False, Reason.TOPICS_LEFT_OUT, selection.describe_left_out()
-            )
-            if selection.left_out
-            else make_condition(ConditionType.ALL_TOPICS_ARCHIVED, True, Reason.APPLIED),
+            make_condition(ConditionType.ALL_TOPICS_ARCHIVED, not lacks, why, lacks),
         ]
         reporting = [step for step in steps if isinstance(step, ReportingStep)]
         empty = type(archive.status)()
@@ -84,16 +111,10 @@ class ArchiveStatusWriter:
         renewed = {*_OF_READY, *(one.type for one in own), *(type_ for step in reporting for type_ in step.conditions)}
         own += [one for one in archive.status.conditions if one.type not in renewed]
         if reason is Reason.READY:
-            message = f"Sluice archives {format_count(len(selection.names), 'topic')}, its own included"
-            if inherited := sorted(selection.inherited):
-                message += (
-                    f". It goes on with {name_items('topic', inherited)} without a Topic. To end that, change"
-                    " spec.topics, or apply a Topic that the selector doesn't match"
-                )
-            all_conditions = conditions.ready_conditions(archive, now, message, own=own)
+            all_conditions = conditions.ready_conditions(archive, now, selection.describe(), own=own)
         else:
             all_conditions = conditions.reconciling_conditions(archive, now, reason, message, own=own)
-        fields |= {"topics": len(selection.names), "conditions": all_conditions}
+        fields |= {**selection.list_for_status(), "conditions": all_conditions}
         await conditions.write_status(self._context, archive, archive.status.model_copy(update=fields))
 
 

@@ -29,8 +29,10 @@ from sluice.kube.errors import NotFoundError
 from sluice.manifests import archives as manifests
 from sluice.manifests.labels import FILES_CHANGED_ANNOTATION
 from sluice.manifests.workers import WorkerObjects, is_controlled_by, plan_digest_of, sha256
+from sluice.plan.archive.clocks import find_future_time
+from sluice.plan.archive.commits import WRITER_CLOCK
 from sluice.plan.archive.expiry import find_keep_in_force
-from sluice.plan.archive.health import WriterTrouble
+from sluice.plan.archive.health import WriterTrouble, read_time
 from sluice.plan.archive.repairs import list_repairs
 from sluice.plan.archive.selection import FormerSelection, select_topics
 from sluice.plan.kafka_types import TopicDescription
@@ -192,21 +194,26 @@ class ArchiveWriters:
 
     async def _write_topics(self, scan: ArchiveScan, state: _WriterState, objects: WorkerObjects) -> None:
         repository, selection, now = scan.repository, scan.selection, self._context.clock()
-        keys, index_keys = state.topics.keys, state.topics.index_keys
+        keys, index_keys, head = state.topics.keys, state.topics.index_keys, repository.catalog.head
         minute = now.timestamp() // _KEYS_EVERY.total_seconds()
-        keys_for = (repository.identity, repository.catalog.amendments.count, set(selection.names), minute)
+        number = max(2, min(_DAYS_OF_KEYS, _MOST_KEYS // max(1, len(selection.names))))
+        days = _list_days(now, number)
+        if scan.is_writer_behind and head is not None:  # it may be the operator's clock that is wrong
+            days = sorted({*_list_days(read_time(head.time_ms), 2), *days[: number - 2]})
+        keys_for = (repository.identity, repository.catalog.amendments.count, set(selection.names), days, minute)
         if keys_for != state.keys_for:
-            number = max(2, min(_DAYS_OF_KEYS, _MOST_KEYS // max(1, len(selection.names))))
-            days = [f"{now + timedelta(days=ahead):%Y-%m-%d}" for ahead in range(number)]
             keys = await repository.keyrings.ensure(selection.names, days)
             index_keys = await repository.keyrings.index_keys()
         before = await _read_topics(self._context, scan.archive)
         topics = WriterTopics.update(before, selection.names, selection.all_ids, keys, index_keys)
-        state.topics = replace(topics, chosen_by=_hash_topics(scan.archive), repairs=list_repairs(scan.damage))
+        future_ms = find_future_time(head, self._context.archives.read_clock_ms())
+        chosen_by, repairs = _hash_topics(scan.archive), list_repairs(scan.damage)
+        state.topics = replace(topics, chosen_by=chosen_by, repairs=repairs, future_ms=future_ms)
         state.keys_for = keys_for
         if state.topics != before:
             await self._context.kube.apply(manifests.topics_secret(objects, state.topics.to_bytes()))
-            state.syncs = 2 if before is not None and before.keys != keys else state.syncs
+            if before is not None and (before.keys != keys or (future_ms and head and WRITER_CLOCK in head.stuck)):
+                state.syncs = 2
 
     async def _plan(self, scan: ArchiveScan, objects: WorkerObjects, routes: AccessRoutes) -> WorkerPlan:
         archive, spec = scan.archive, scan.archive.spec
@@ -245,7 +252,7 @@ class ArchiveWriters:
                 if digest is not None and digest != sha256(plan.assignment):
                     await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(_epoch_of(digest)))
                 await delete_worker_job(kube, objects)
-            elif not running and (now - ended >= _RESTART_AFTER if ended else has_failed):
+            elif not running and (abs(now - ended) >= _RESTART_AFTER if ended else has_failed):
                 await delete_worker_job(kube, objects)
             elif state.syncs:  # twice, since a kubelet may sync before it has heard of the new Secret
                 patch = {"metadata": {"annotations": {FILES_CHANGED_ANNOTATION: f"{format_time(now)}.{state.syncs}"}}}
@@ -255,6 +262,10 @@ class ArchiveWriters:
                 state.syncs -= 1
         if not (await self._jobs.observe(workers, plan)).exist:
             await self._jobs.start(workers, plan)
+
+
+def _list_days(first: datetime, number: int) -> list[str]:
+    return [f"{first + timedelta(days=ahead):%Y-%m-%d}" for ahead in range(number)]
 
 
 def _epoch_of(digest: str) -> int:

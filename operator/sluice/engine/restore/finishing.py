@@ -132,8 +132,9 @@ async def _update_ledger(
             state = LedgerState.LOST
             why = f"this replay was under way when its cluster was lost, and restored as of {point} with other offsets"
         elif state is LedgerState.COMPLETED and restored.has_lost(datetime.fromisoformat(entry.at)):
+            whole = point if plan.held_back_ms is None else format_ms(plan.held_back_ms)
             why = (
-                f"this replay was completed at {entry.at}, after the restore point of {point}, so its records may be"
+                f"this replay was completed at {entry.at}, after the restore point of {whole}, so its records may be"
                 " missing. To copy them again, delete this ReplayJob and apply it with another spec.runId"
             )
         await replays.write(replace(entry, state=state, refusal=why, plan=moved, positions=(), restored=True))

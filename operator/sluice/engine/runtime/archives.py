@@ -138,10 +138,10 @@ class OpenArchives:
             opened = self._open_with_consent if named else self._open
             known = opened.pop(archive.key, None)
             if known is not None and (
-                (known.uid, known.damaged) != (archive.uid, named) or now - known.opened >= _REOPEN
+                (known.uid, known.damaged) != (archive.uid, named) or abs(now - known.opened) >= _REOPEN
             ):
                 known = None
-            if known is None or known.generation != archive.generation or now - known.checked >= _REREAD_SECRETS:
+            if known is None or known.generation != archive.generation or abs(now - known.checked) >= _REREAD_SECRETS:
                 access = await self.read_access(archive)
                 if known is None or known.access != access:
                     repository = await self._open_again(archive, access, named)

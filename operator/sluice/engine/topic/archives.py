@@ -1,15 +1,16 @@
-"""Tells a Topic that an Archive leaves it out because of its class's ``atMost``."""
+"""Tells a Topic that an Archive leaves it out because of its class's ``atMost``, or has its former records."""
 
 from __future__ import annotations
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import Archive, key_of
+from sluice.api.objects import Archive, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.steps import Reports
 from sluice.engine.topic.scan import TopicScan
 from sluice.plan.archive.ceilings import find_ceilings
 from sluice.plan.archive.expiry import find_keep_in_force
+from sluice.plan.archive.selection import may_have_records
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_checks import RetentionVerdict
 
@@ -18,6 +19,20 @@ def list_archives(scan: TopicScan) -> list[Archive]:
     """The cluster's Archives, without those whose spec can't be read."""
     keys = sorted(map(key_of, scan.context.index.of_cluster(scan.cluster.key, "Archive")))
     return [archive for key in keys if (archive := get_readable(scan.context, key)) is not None]
+
+
+def describe_archived_copy(scan: TopicScan, topic: Topic, former_id: str) -> str | None:
+    """The way to get back the records of a topic that was created again; None if no Archive selects it."""
+    name, body = kafka_name(topic), scan.context.index.get(topic.key) or {}
+    labels = body.get("metadata", {}).get("labels") or {}
+    for archive in list_archives(scan):
+        if archive.namespace == scan.cluster.namespace and may_have_records(archive, name, labels, None):
+            return (
+                f"Its former records are gone from Kafka. To copy back those that {archive.key} has, run: kubectl"
+                f" sluice replay create NAME -n {archive.namespace} --cluster {scan.cluster.name} --archive"
+                f" {archive.name} --source {name} --topic-id={former_id} --target {name}"
+            )
+    return None
 
 
 def list_reported_by_archives(scan: TopicScan) -> set[str]:

@@ -15,6 +15,7 @@ from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.steps import Reports
+from sluice.engine.topic.archives import describe_archived_copy
 from sluice.engine.topic.config_changes import ConfigRefusedError
 from sluice.engine.topic.scan import TopicScan
 from sluice.kafka.errors import KafkaUnreachableError
@@ -175,11 +176,11 @@ def _publish_new_id(scan: TopicScan, topic: Topic, written: TopicStatus) -> None
         )
         context.events.publish(topic, "Normal", Reason.RESTORED, message)
     elif before.topic_id and written.topic_id and before.topic_id != written.topic_id:
+        records = describe_archived_copy(scan, topic, before.topic_id) or "Its former records are gone"
         context.events.publish(
             topic,
             "Warning",
             "TopicRecreated",
             f"topic {written.topic_name} was deleted and created again (its id was {before.topic_id} and is "
-            f"{written.topic_id}). Its former records are gone, and committed offsets of groups may not fit "
-            "the new topic",
+            f"{written.topic_id}). Committed offsets of groups may not fit the new topic. {records}",
         )

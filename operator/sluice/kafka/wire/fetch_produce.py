@@ -57,6 +57,7 @@ class FetchedPartition(NamedTuple):
     place: int
     high_watermark: int
     diverging: EpochEnd | None = None
+    last_stable_offset: int = -1
 
 
 class ProducedPartition(NamedTuple):
@@ -123,7 +124,7 @@ def fetch_response(body: memoryview) -> tuple[int, list[FetchedPartition]]:
         for _ in range(reader.length()):
             topic_id = reader.uuid()
             for _ in range(reader.length()):
-                partition, code, high, _stable, _log_start = reader.unpack(_FETCHED_PARTITION)
+                partition, code, high, stable, _log_start = reader.unpack(_FETCHED_PARTITION)
                 aborted = []
                 for _ in range(reader.length()):
                     producer, first, _tags = reader.unpack(_ABORTED)
@@ -133,7 +134,9 @@ def fetch_response(body: memoryview) -> tuple[int, list[FetchedPartition]]:
                 place = reader.position - len(records)
                 tag = reader.tags(_DIVERGING_EPOCH)
                 diverging = None if tag is None else EpochEnd(*_EPOCH_END.unpack_from(tag))
-                fetched.append(FetchedPartition(topic_id, partition, code, aborted, records, place, high, diverging))
+                fetched.append(
+                    FetchedPartition(topic_id, partition, code, aborted, records, place, high, diverging, stable)
+                )
             reader.tags()
     except (struct.error, IndexError, ValueError) as problem:
         raise DoubtError(f"a Fetch response can't be read: {problem}") from problem

@@ -19,6 +19,9 @@ class PartitionId(NamedTuple):
 
 RESTORE_POINTS: Final = PartitionId("", -1)
 """In a commit's ``stuck``, the key of a reason that prevents restore points and belongs to no partition."""
+WRITER_CLOCK: Final = PartitionId("", -2)
+"""In a commit's ``stuck``, the key of the writer's sentence on its own clock."""
+MOST_OTHER_NAMES: Final = 20
 
 
 class KeyId(NamedTuple):
@@ -128,10 +131,11 @@ class RestorePoint:
     """The state of Kafka at ``time_ms``. It is committed only once the archive has all offsets below its topics' ends.
 
     Attributes:
-        groups: committed offsets by group id. They were read before the ends.
+        groups: committed offsets by group id, as of ``complete_ms``. They were read before the ends.
         acls: the ACLs in which Sluice records logins, revocations and holds.
         others: the number of Kafka's topics that aren't in the point, without those that `is_restorable` refuses.
         other_names: the names of some of them.
+        held_back: the partitions that end before an open transaction, and the time up to which each has all records.
     """
 
     time_ms: int
@@ -140,6 +144,12 @@ class RestorePoint:
     acls: Sequence[AclBinding] = ()
     others: int = 0
     other_names: Sequence[str] = ()
+    held_back: Mapping[PartitionId, int] = field(default_factory=dict)
+
+    @property
+    def complete_ms(self) -> int:
+        """The time up to which it has all records of all its partitions."""
+        return min(self.held_back.values(), default=self.time_ms)
 
 
 @dataclass(frozen=True)

@@ -6,8 +6,9 @@ from collections.abc import Container, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from sluice.manifests.names import PROBE_TOPIC, RECORD_TOPIC
+from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId
+from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 from sluice.plan.kafka_types import AclBinding, TopicDescription
 
 BASE_SHARE: Final = 0.45
@@ -15,6 +16,8 @@ BASE_SHARE: Final = 0.45
 DEFAULT_DELETE_RETENTION_MS: Final = 86_400_000
 WRITER_NOTICE: Final = timedelta(minutes=10)
 """Time in which a writer hears of an erased key or a replaced one, and commits what it has sealed."""
+LONGEST_TRANSACTION_MS: Final = 900_000
+"""Kafka's default for ``transaction.max.timeout.ms``."""
 _MARKERS: Final = ("Login:", "LastRevocation:", "RevokedPassword:", "Token:", "TokensBefore:")
 """Prefixes of the pseudo-principals of `sluice.plan.user`. Their ACLs grant nothing."""
 _PROTECTING: Final = frozenset({"Alter", "AlterConfigs", "Delete"})
@@ -32,12 +35,12 @@ def _is_of_hold(acl: AclBinding) -> bool:
 
 def is_restorable(name: str) -> bool:
     """Whether a topic's records can belong in another Kafka."""
-    return name not in (PROBE_TOPIC, RECORD_TOPIC) and not name.startswith("__")
+    return name != RECORD_TOPIC and name not in INTERNAL_TOPICS
 
 
 def list_other_topics(in_kafka: Iterable[TopicDescription], names: Container[str], known: Container[str]) -> list[str]:
     """Kafka's topics but ``names``. Those come first whose ids aren't ``known``: the operator hasn't seen them yet."""
-    others = (topic for topic in in_kafka if topic.name not in names and is_restorable(topic.name))
+    others = (one for one in in_kafka if one.name not in names and not one.internal and is_restorable(one.name))
     return [topic.name for topic in sorted(others, key=lambda topic: (topic.id in known, topic.name))]
 
 

@@ -8,12 +8,16 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from sluice.api.reasons import Reason
-from sluice.plan.archive.commits import ArchiveCommit, Gap, GapCause
-from sluice.plan.text import format_count, join_some
-from sluice.plan.times import format_time
+from sluice.plan.archive.clocks import explain_clock_skew
+from sluice.plan.archive.commits import WRITER_CLOCK, ArchiveCommit, Gap, GapCause, PartitionId, RestorePoint
+from sluice.plan.archive.held_back import list_overdue, name_partitions
+from sluice.plan.archive.selection import ArchiveSelection
+from sluice.plan.text import format_count, join_some, name_items
+from sluice.plan.times import format_ms, format_time
 
-OLDEST_POINT: Final = timedelta(minutes=2)
-"""Age of the newest restore point from which an Archive isn't ready."""
+_SILENCE: Final = timedelta(minutes=2)
+"""Time without a commit after which a writer no longer counts as working, or as starting."""
+_MILLISECOND: Final = timedelta(milliseconds=1)
 GAP_CAUSES: Final = {
     GapCause.EXPIRED: "Kafka deleted them before they were archived",
     GapCause.COMPACTED: "Kafka may have removed tombstones there before they were archived",
@@ -35,31 +39,87 @@ def read_time(time_ms: int) -> datetime:
     return datetime.fromtimestamp(time_ms // 1000, UTC)
 
 
-def assess_writer(
-    head: ArchiveCommit | None, point: datetime | None, since: datetime, trouble: WriterTrouble | None, now: datetime
-) -> tuple[Reason, str]:
-    """Reason and message of ``Ready``. ``head`` and ``point`` are this timeline's; the writer began at ``since``."""
-    if point is not None and now - point < OLDEST_POINT:
-        return Reason.READY, ""
-    cost = f"the newest restore point is of {format_time(point)}" if point else "this Kafka has no restore point yet"
-    wrote = read_time(head.time_ms) if head else None
+@dataclass(frozen=True)
+class ObservedWriter:
+    """The newest commit and restore point of the present timeline, and what the operator knows of the writer.
+
+    ``since`` is when it got its credentials. ``is_clock_behind``: it dates commits before the operator's time.
+    """
+
+    head: ArchiveCommit | None
+    point: RestorePoint | None
+    since: datetime
+    trouble: WriterTrouble | None = None
+    is_clock_behind: bool = False
+
+
+def assess_writer(writer: ObservedWriter, late_after: timedelta, now: datetime) -> tuple[Reason, str]:
+    """Reason and message of ``Ready``."""
+    head, point, trouble = writer.head, writer.point, writer.trouble
+    point_ms, taken = (point.time_ms, read_time(point.time_ms)) if point else (None, None)
+    if skew := explain_clock_skew(head, point_ms, _in_ms(now), is_writer_behind=writer.is_clock_behind):
+        return Reason.CLOCK_SKEW, skew
+    if head is not None and point is not None and now - read_time(point.time_ms) < late_after:
+        return _assess_held_back(head, point, late_after, now)
+    cost = f"the newest restore point is of {format_time(taken)}" if taken else "this Kafka has no restore point yet"
+    wrote, silence = read_time(head.time_ms) if head else None, min(_SILENCE, late_after)
     # Each writer begins with an empty commit, also one that is about to fail again.
-    moved = wrote if head is not None and (head.chunks or head.stuck) else point
+    moved = wrote if head is not None and (head.chunks or head.stuck) else taken
     if trouble is not None and (moved is None or trouble.at >= moved):
         return trouble.reason, f"{cost}: {trouble.message}"
-    if head is not None and wrote is not None and now - wrote < OLDEST_POINT:
+    if head is not None and wrote is not None and now - wrote < silence:
         if head.stuck:
-            return Reason.PARTITIONS_STUCK, f"{cost}: {describe_stuck(head)}"
+            return Reason.PARTITIONS_STUCK, f"{cost}: {describe_stuck(head.stuck)}"
         return Reason.PROGRESSING, f"{cost}: the writer is catching up"
-    if now - since < OLDEST_POINT:
+    if abs(now - writer.since) < _SILENCE:
         return Reason.PROGRESSING, f"{cost}: the writer is starting"
     return Reason.ARCHIVE_BEHIND, f"{cost}, and the writer commits nothing: its log says why"
 
 
-def describe_stuck(head: ArchiveCommit) -> str:
+def _assess_held_back(
+    head: ArchiveCommit, point: RestorePoint, late_after: timedelta, now: datetime
+) -> tuple[Reason, str]:
+    if not (overdue := list_overdue(point, late_after // _MILLISECOND, _in_ms(now))):
+        return Reason.READY, ""
+    told = {place: head.stuck[place] for place in overdue if place in head.stuck}
+    return Reason.PARTITIONS_STUCK, (
+        f"restore points have {name_items('partition', name_partitions(point, overdue))}, and all groups' offsets, only"
+        f" as of {format_ms(point.complete_ms)}: {describe_stuck(told) if told else 'a transaction is open'}. If"
+        " transactions are meant to take that long, raise spec.lateAfter"
+    )
+
+
+def find_stuck(writer: ObservedWriter, late_after: timedelta, now: datetime) -> dict[PartitionId, str]:
+    """The reasons why partitions don't advance, without transactions that restore points go around for now."""
+    head, point, expected = writer.head, writer.point, {WRITER_CLOCK}
+    if point is not None and now - read_time(point.time_ms) < late_after:
+        expected |= point.held_back.keys() - list_overdue(point, late_after // _MILLISECOND, _in_ms(now))
+    return {place: why for place, why in head.stuck.items() if place not in expected} if head else {}
+
+
+def describe_stuck(stuck: Mapping[PartitionId, str]) -> str:
     """The writer's sentence on the first partition that doesn't advance, and the number of the others."""
-    first, *others = (why for _, why in sorted(head.stuck.items()))
+    first, *others = (why for _, why in sorted(stuck.items()))
     return first + (f". {format_count(len(others), 'more partition', 'are')} stuck" if others else "")
+
+
+def assess_selection(selection: ArchiveSelection, last: ArchiveCommit | None) -> tuple[Reason, str]:
+    """Reason and message of ``AllTopicsArchived``. ``last`` is the commit with the newest restore point."""
+    if lacks := selection.describe_lacks():
+        return Reason.TOPICS_LEFT_OUT, lacks
+    if last is None or last.point is None:
+        return Reason.APPLIED, ""
+    followed = selection.names.keys() & {place.topic_id for place in last.positions}
+    if not (new := followed - {topic.topic_id for topic in last.point.topics}):
+        return Reason.APPLIED, ""
+    lack = f"restore points lack {name_items('topic', sorted(selection.names[topic_id] for topic_id in new))}"
+    if stuck := {place: why for place, why in last.stuck.items() if place.topic_id in new}:
+        return Reason.TOPICS_LEFT_OUT, f"{lack}: {describe_stuck(stuck)}"
+    return Reason.PROGRESSING, f"{lack} until the writer has caught up with Kafka there"
+
+
+def _in_ms(moment: datetime) -> int:
+    return int(moment.timestamp() * 1000)
 
 
 def describe_gaps(gaps: Iterable[Gap], names: Mapping[str, str]) -> str:

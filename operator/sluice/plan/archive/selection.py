@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from sluice.api.archive import ArchiveSpec
 from sluice.api.kubernetes import LabelSelector
 from sluice.api.objects import Archive, Body, Cluster, key_of
-from sluice.manifests.names import PROBE_TOPIC
+from sluice.manifests.names import RECORD_TOPIC
+from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace, find_owners, name_in_kafka
-from sluice.plan.text import join_some
+from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.topic_policy import TopicPolicy
 
 SELECTOR_OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
 _WAS_LEFT_OUT: Final = "it was left out when its Topic was deleted. To archive it, apply a Topic that allows that"
+_MOST_NAME_BYTES: Final = 500_000
+"""Of the names in a status. Kubernetes stores objects of up to 1.5 MB."""
 
 
 class FormerSelection(NamedTuple):
@@ -33,13 +37,56 @@ _NO_FORMER: Final = FormerSelection()
 class ArchiveSelection:
     """The ``names`` of the topics to archive by their ids, and by name the reason for each that is ``left_out``.
 
-    ``all_ids`` are those of all topics in Kafka. ``inherited`` names those that only a former Topic has selected.
+    Attributes:
+        all_ids: those of all topics in Kafka.
+        inherited: the topics that only a former Topic has selected.
+        own: the names of Sluice's own topics.
+        internal: the internal topics that ``all`` or a prefix matches.
+        unmatched: a sentence on each part of ``spec.topics`` that matches no topic.
     """
 
     names: Mapping[str, str]
     left_out: Mapping[str, str]
     all_ids: Collection[str] = ()
     inherited: Collection[str] = ()
+    own: Collection[str] = ()
+    internal: Sequence[str] = ()
+    unmatched: Sequence[str] = ()
+
+    @property
+    def user_names(self) -> list[str]:
+        """The names of the topics to archive, without Sluice's own."""
+        return sorted(name for name in self.names.values() if name not in self.own)
+
+    def list_for_status(self) -> dict[str, object]:
+        """The fields of an Archive's status that count and name the topics."""
+        names = self.user_names
+        fitting = sum(size <= _MOST_NAME_BYTES for size in accumulate(len(name) + len('"",') for name in names))
+        return {
+            "topics": len(self.names),
+            "topic_names": names[:fitting],
+            "own_topics": sorted(name for name in self.names.values() if name in self.own),
+            "internal_topics": list(self.internal),
+        }
+
+    def describe(self) -> str:
+        """The message of an Archive that is ready."""
+        count = len(self.user_names)
+        message = f"Sluice archives {format_count(count, 'topic')}, besides {len(self.names) - count} of its own"
+        if inherited := sorted(self.inherited):
+            message += (
+                f". It goes on with {name_items('topic', inherited)} without a Topic. To end that, change"
+                " spec.topics, or apply a Topic that the selector doesn't match"
+            )
+        return message
+
+    def describe_lacks(self) -> str:
+        """All that is selected in vain; empty if the Archive has what its spec asks for."""
+        parts = [*self.unmatched, *([self._describe_left_out()] if self.left_out else [])]
+        if not self.user_names:
+            remedy = "" if parts else ": create a topic, or correct spec.topics"
+            parts.insert(0, f"the archive gets no topics but Sluice's own{remedy}")
+        return "; ".join(parts)
 
     def leave_out(self, reasons: Mapping[str, str]) -> ArchiveSelection:
         """The selection without some more topics. ``reasons`` has a clause with the remedy, by name."""
@@ -50,7 +97,7 @@ class ArchiveSelection:
             left_out={**self.left_out, **{name: why for name, why in reasons.items() if name in selected}},
         )
 
-    def describe_left_out(self) -> str:
+    def _describe_left_out(self) -> str:
         """The topics that are left out, with at most three different reasons."""
         by_reason: dict[str, list[str]] = {}
         for name, why in sorted(self.left_out.items()):
@@ -86,7 +133,7 @@ def select_topics(
     declared |= {name_in_kafka(body): body for body in bodies if key_of(body) in owners}
     forbidden = {policy.topic: why for policy in policies if (why := _explain_residency(spec, policy))}
     named, prefixes = {*wanted.names, *own}, tuple(wanted.prefixes)
-    names, inherited = {}, []
+    names, inherited, internal, has_labelled = {}, [], [], False
     left_out = dict.fromkeys(
         set(wanted.names) - in_kafka.keys() - set(own),
         "Kafka has no such topic, or hides it from Sluice. Create it, or correct spec.topics.names",
@@ -94,20 +141,45 @@ def select_topics(
     for name, topic in in_kafka.items():
         its = declared.get(name)
         is_labelled = its is not None and matches_labels(wanted.selector, its["metadata"].get("labels") or {})
-        if topic.internal or name.startswith("__") or name == PROBE_TOPIC:
+        has_labelled |= is_labelled
+        if _is_internal(topic):
             if name in named:
                 left_out[name] = "it is an internal topic. Remove it from spec.topics.names"
+            elif wanted.all or name.startswith(prefixes):
+                internal.append(name)
         elif wanted.all or is_labelled or name in named or name.startswith(prefixes):
             if why := forbidden.get(name) or ("" if topic.id else "topics have ids only since Kafka 2.8"):
                 left_out[name] = why
-            elif its is None and topic.id in so_far.others and name not in own:
+            # A name with two underscores never had a Topic: an earlier release has left it out as internal.
+            elif its is None and topic.id in so_far.others and name not in own and not name.startswith("__"):
                 left_out[name] = _WAS_LEFT_OUT
             else:
                 names[topic.id] = name
         elif its is None and wanted.selector is not None and topic.id in so_far.archived:
             names[topic.id] = name
             inherited.append(name)
-    return ArchiveSelection(names, left_out, [topic.id for topic in in_kafka.values()], inherited)
+    all_ids = [topic.id for topic in in_kafka.values()]
+    unmatched = _describe_unmatched(spec, in_kafka.values(), has_labelled=has_labelled or bool(inherited))
+    return ArchiveSelection(names, left_out, all_ids, inherited, {*own, RECORD_TOPIC}, sorted(internal), unmatched)
+
+
+def _is_internal(topic: TopicDescription) -> bool:
+    return topic.internal or topic.name in INTERNAL_TOPICS
+
+
+def _describe_unmatched(spec: ArchiveSpec, in_kafka: Iterable[TopicDescription], *, has_labelled: bool) -> list[str]:
+    names, sentences = [topic.name for topic in in_kafka if not _is_internal(topic)], []
+    if unused := [prefix for prefix in spec.topics.prefixes if not any(name.startswith(prefix) for name in names)]:
+        quoted = join_some([f'"{prefix}"' for prefix in sorted(unused)])
+        sentences.append(
+            f"no topic that can be archived begins with {quoted}. Create one, or correct spec.topics.prefixes"
+        )
+    if spec.topics.selector is not None and not has_labelled:
+        sentences.append(
+            "spec.topics.selector matches no Topic that has its topic in this Kafka. Label the Topics, or correct the"
+            " selector"
+        )
+    return sentences
 
 
 def may_have_records(archive: Archive, topic: str, labels: Mapping[str, str], since_ms: int | None) -> bool:
@@ -115,7 +187,8 @@ def may_have_records(archive: Archive, topic: str, labels: Mapping[str, str], si
     wanted, point = archive.spec.topics, archive.status.restore_point
     is_named = topic in wanted.names or topic.startswith(tuple(wanted.prefixes))
     is_selected = wanted.all or is_named or matches_labels(wanted.selector, labels)
-    if not is_selected or point is None or topic in archive.status.left_out_for_at_most:
+    is_left_out = topic in INTERNAL_TOPICS or topic in archive.status.left_out_for_at_most
+    if not is_selected or point is None or is_left_out:
         return False
     return point.timestamp() * 1000 >= (since_ms or 0)
 

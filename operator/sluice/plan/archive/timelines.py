@@ -11,8 +11,9 @@ from typing import Final
 from sluice.api.objects import Archive, Body, Key
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.restore.gate import ENDED
-from sluice.plan.times import format_time
+from sluice.plan.times import format_ms
 
 SILENCE: Final = timedelta(minutes=1)
 """Time without a commit after which the former Kafka's writer counts as gone."""
@@ -39,7 +40,7 @@ def choose_timeline(
     restore: RestoreStatus | None,
     *,
     last_commit: datetime | None,
-    last_point: datetime | None,
+    last_point: ArchiveCommit | None,
     now: datetime,
 ) -> NewTimeline | TimelineRefusal:
     """The timeline in which the Archive's Kafka is archived: the newest of ``timelines``, or the next one.
@@ -73,12 +74,14 @@ def choose_timeline(
             f" create the cluster with spec.restoreFrom. To archive this Kafka instead, {consent}, or use another"
             " prefix"
         )
-    if last_point is not None and restore.start_time and last_point > datetime.fromisoformat(restore.start_time):
+    # By commits and not by times, since the former writer's clock may be wrong.
+    if last_point and last_point.point and last_point.number > (restore.newest_commit or restore.commit or 0):
         return TimelineRefusal(
-            f"{foreign}. That Kafka was still archived at {format_time(last_point)}, after the restore began, so Sluice"
-            f" takes the restore for a rehearsal, and writes nothing. If this cluster is to replace it, {consent}"
+            f"{foreign}. That Kafka was still archived at {format_ms(last_point.point.time_ms)}, after the restore"
+            " began, so Sluice takes the restore for a rehearsal, and writes nothing. If this cluster is to replace it,"
+            f" {consent}"
         )
-    if last_commit is not None and now - last_commit < SILENCE:
+    if last_commit is not None and abs(now - last_commit) < SILENCE:
         return TimelineRefusal("the restore is complete; Sluice waits until the former writer is silent", passes=True)
     return following
 

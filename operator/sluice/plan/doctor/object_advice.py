@@ -69,6 +69,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.OTHER_TIMELINE: Advice(Severity.WARNING, "archiving this cluster; the archive can be read"),
     Reason.ARCHIVE_BEHIND: Advice(Severity.ERROR, _NEW_POINTS, _WRITER),
     Reason.PARTITIONS_STUCK: Advice(Severity.WARNING, _NEW_POINTS, _WRITER),
+    Reason.CLOCK_SKEW: Advice(
+        Severity.ERROR, "the times of restore points, and archiving if the clocks are days apart"
+    ),
     Reason.TOPICS_LEFT_OUT: Advice(Severity.WARNING, "restoring these topics after a disaster"),
     Reason.EXPIRY_DELAYED: Advice(Severity.NOTE, "deleting archived records that are older than keep"),
     Reason.LOCKS_BEHIND: Advice(Severity.WARNING, "protecting held records in the bucket from deletion"),

@@ -13,6 +13,7 @@ from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.following import is_restorable
+from sluice.plan.archive.held_back import warn_of_held_back
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
@@ -141,6 +142,9 @@ class RestorePlan:
         """Whether a topic is restored into tiered storage."""
         return self.has_tiered_storage and topic.had_tiered_storage
 
+    held_back_ms: int | None = None
+    """If the point has partitions only up to open transactions: the time of these, and of the groups' offsets."""
+
     @property
     def hash(self) -> str:
         """The hash that approvals name. Commits never change, so their numbers stand for their contents."""
@@ -234,12 +238,13 @@ def make_restore_plan(
     groups, strays = _choose_groups(chosen.point, topics)
     holes = list_holes(at_point, coverage)
     warnings = _warn_of_coverage(topics, coverage, holes, chosen.point.time_ms)
+    warnings += warn_of_held_back(chosen.point)
     if others := chosen.point.others:
         named = chosen.point.other_names
         rest = f" and {others - len(named):,} more" if others > len(named) else ""
         warnings.append(
             f"the point lacks {format_count(others, 'topic')} that Kafka had: {', '.join(named)}{rest}. Only topics"
-            " that the Archive had selected and taken up are restored"
+            " that the Archive had selected and caught up with are restored"
         )
     if chosen.commit != newest.commit:
         warnings.append(
@@ -261,6 +266,7 @@ def make_restore_plan(
         sum(hole.end - hole.first for hole in holes),
         warnings,
         holes,
+        held_back_ms=chosen.point.complete_ms if chosen.point.held_back else None,
     )
     if crowded := sorted(str(at) for at, of in plan.list_group_offsets().items() if len(of) > MOST_BOOKMARKS):
         warnings.append(

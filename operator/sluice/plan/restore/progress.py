@@ -14,6 +14,7 @@ from sluice.plan.replay.position.bookmarks import choose_bookmarks, translate_bo
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.restored_topics import RestoredTopics
+from sluice.plan.times import format_ms
 
 Positions = Mapping[TopicPartition, CommittedPosition]
 _TOPIC_IDS: Final = ("sourceTopicId", "sourceId", "originId", "targetTopicId", "targetId", "deadLetterTopicId")
@@ -83,6 +84,7 @@ def list_restored_topics(plan: RestorePlan, topic_ids: Mapping[str, str], status
     """The topics of a restore's plan that have got the ``topic_ids``, which are by name."""
     restored = [topic for topic in plan.topics if topic.name in topic_ids]
     point = status.point_time if plan.commit != plan.newest_commit else None
+    point = point if plan.held_back_ms is None else format_ms(plan.held_back_ms)
     return RestoredTopics(
         {former: topic_ids[topic.name] for topic in restored for former in topic.former_ids},
         datetime.fromisoformat(status.completion_time) if status.completion_time else None,

@@ -97,6 +97,7 @@ class WriterTopics:
         others: the ids of Kafka's other topics.
         chosen_by: a digest of the ``spec.topics`` that selected them. Only the operator reads it.
         repairs: the offsets to copy again, since a verification has found their copies damaged.
+        future_ms: the time of the newest commit, if that lies in the future by the operator's clock; or else 0.
     """
 
     names: Mapping[str, str] = field(default_factory=dict)
@@ -106,6 +107,7 @@ class WriterTopics:
     others: frozenset[str] = frozenset()
     chosen_by: str = ""
     repairs: Mapping[PartitionId, tuple[Repair, ...]] = field(default_factory=dict)
+    future_ms: int = 0
 
     @classmethod
     def update(
@@ -131,6 +133,7 @@ class WriterTopics:
             "others": sorted(self.others),
             "chosen_by": self.chosen_by,
             "repairs": [[*place, repairs] for place, repairs in sorted(self.repairs.items())],
+            "future_ms": self.future_ms,
         }
         return zlib.compress(json.dumps(value, sort_keys=True, separators=(",", ":")).encode())
 
@@ -147,6 +150,7 @@ class WriterTopics:
                 frozenset(value["others"]),
                 value["chosen_by"],
                 repairs={PartitionId(t, p): tuple(map(Repair._make, rows)) for t, p, rows in value.get("repairs", ())},
+                future_ms=value.get("future_ms", 0),
             )
         except _MALFORMED as error:
             raise BadPlanError(f"the writer's topics and keys can't be read ({type(error).__name__})") from error

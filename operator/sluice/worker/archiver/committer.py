@@ -12,16 +12,18 @@ from typing import Final, NamedTuple
 
 from sluice.archive.chain import AmendmentChain, CommitChain
 from sluice.archive.erased_keys import remove_erased
-from sluice.archive.errors import NameTakenError
+from sluice.archive.errors import DamagedArchiveError, NameTakenError
 from sluice.archive.packs import PACK_BYTES, PackBuilder
 from sluice.archive.store import ObjectStore, read_clock_ms
 from sluice.kafka.record_errors import CorruptBatchError, DoubtError, FencedError, RefusedError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.amendments import ErasedKey
-from sluice.plan.archive.commits import ArchiveCommit, Chunk, KeyId, PartitionId
+from sluice.plan.archive.clocks import MOST_SKEW_MS, set_back
+from sluice.plan.archive.commits import WRITER_CLOCK, ArchiveCommit, Chunk, KeyId, PartitionId, RestorePoint
 from sluice.plan.archive.following import find_open_day, format_key_day
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.batches import CHUNK_BYTES, BatchRun
+from sluice.worker.archiver.clock import WriterClock
 
 _UPLOADS: Final = 4
 _TRUSTED_SECONDS: Final = 60.0
@@ -38,6 +40,7 @@ class WriterChain:
         self._has_fenced = False
         self._appended = (0.0, 0)
         self.head = ArchiveCommit(0, "", writer, 0, assignment.timeline, assignment.kafka_id)
+        self.clock = WriterClock()
         self._index_keys: dict[int, bytes] = {}
         self._chain: CommitChain
         self._amendments: AmendmentChain
@@ -52,8 +55,10 @@ class WriterChain:
         self._index_keys.clear()
         self._index_keys.update(index_keys)
 
-    async def fence(self, store: ObjectStore) -> None:
+    async def fence(self, store: ObjectStore, future_ms: int) -> None:
         """Begin a session with an empty commit. That also settles whether the last session's last commit counts.
+
+        ``future_ms`` is as in `WriterTopics`.
 
         Raises:
             FencedError: another worker has taken over from this one.
@@ -77,15 +82,29 @@ class WriterChain:
                 )
             if self._has_fenced and head.writer != self._writer:
                 raise _explain_fencing(head.number)
+            self.clock.note_commit(head.time_ms)
+            if self.clock.is_overruled(future_ms):
+                self.clock = WriterClock()
+                head = set_back(head, self.clock.read_ms())
             self.head = head
             if head.timeline < mine.timeline or not head.number:
-                head = replace(head, names={}, positions={}, stuck={}, base_ms=read_clock_ms())
+                head = replace(head, names={}, positions={}, stuck={}, base_ms=self.clock.read_ms())
             try:
                 await self._append(replace(head, chunks=(), gaps=(), point=None))
             except NameTakenError:
                 continue
             self._has_fenced = True
             return
+
+    async def read_last_point(self) -> RestorePoint | None:
+        """The newest restore point, unless it is of a former timeline, dated in the future, or damaged."""
+        try:
+            commit = await self._chain.read(self.head.point_commit) if self.head.point_commit else None
+        except DamagedArchiveError:  # a verification reports it, and the next point can do without it
+            return None
+        if commit is None or commit.point is None or commit.timeline != self._assignment.timeline:
+            return None
+        return commit.point if commit.point.time_ms - self.clock.read_ms() <= MOST_SKEW_MS else None
 
     async def commit(self, contents: ArchiveCommit) -> None:
         """Add the next commit, with the chain's own fields set. Raises `FencedError` if another worker has.
@@ -111,16 +130,21 @@ class WriterChain:
 
     async def _append(self, contents: ArchiveCommit) -> None:
         began, number = (time.monotonic(), read_clock_ms()), self.head.number + 1
+        stuck = {place: why for place, why in contents.stuck.items() if place != WRITER_CLOCK}
+        if (skew := self.clock.explain_skew()) is not None:
+            stuck[WRITER_CLOCK] = skew
         commit = replace(
             contents,
+            stuck=stuck,
             number=number,
             previous=self.head.digest,
             writer=self._writer,
-            time_ms=max(began[1], self.head.time_ms),
+            time_ms=max(self.clock.read_ms(), self.head.time_ms),
             timeline=self._assignment.timeline,
             kafka_id=self._assignment.kafka_id,
             point_commit=self.head.point_commit if contents.point is None else number,
         )
+        self.clock.note_commit(commit.time_ms)
         self.head, self._appended = await self._chain.append(commit), began
 
 
@@ -139,8 +163,11 @@ class HeldRun(NamedTuple):
 class PackUploads:
     """Collects runs in packs, and uploads each when it is full. Small runs of a partition are joined first."""
 
-    def __init__(self, store: ObjectStore, archive_id: str, list_erased: Callable[[], Sequence[ErasedKey]]) -> None:
+    def __init__(
+        self, store: ObjectStore, archive_id: str, list_erased: Callable[[], Sequence[ErasedKey]], clock: WriterClock
+    ) -> None:
         self._store = store
+        self._clock = clock
         self._list_erased = list_erased
         self._archive_id = archive_id
         self._builder: PackBuilder | None = None
@@ -193,7 +220,7 @@ class PackUploads:
     def _seal(self, place: PartitionId, held: HeldRun, *, base: bool) -> None:
         if self._builder is None:
             uploaded = self._uploaded.pop() if self._uploaded else None
-            self._builder = PackBuilder(self._archive_id, format_key_day(read_clock_ms()), uploaded)
+            self._builder = PackBuilder(self._archive_id, format_key_day(self._clock.read_ms()), uploaded)
         run = held.run
         if erased := [key for key in self._list_erased() if run.first < key.ends.get(place, 0)]:
             with suppress(CorruptBatchError):  # it is archived as it is, and the erasure's Job reports it

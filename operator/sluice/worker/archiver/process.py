@@ -22,6 +22,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import as_session_errors
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics, read_file
 from sluice.worker.archiver.committer import PackUploads, WriterChain
+from sluice.worker.archiver.point_history import PointHistory
 from sluice.worker.archiver.session import WriterSession
 from sluice.worker.archiver.survey import WriterAdmin
 from sluice.worker.credential_renewal import await_renewal
@@ -56,6 +57,7 @@ class ArchiveWriter:
         self._topics_file = topics
         self._connect = connect
         self._chain = WriterChain(assignment, os.urandom(8).hex())
+        self._points = PointHistory()
         self._retries = Retries(assignment.stall_seconds)
         self._topics = (b"", WriterTopics())
         self._session: WriterSession | None = None
@@ -83,11 +85,13 @@ class ArchiveWriter:
         try:
             with as_session_errors():
                 await admin.locate_brokers(assignment)  # a worker without its Kafka fences nobody
-                store = self._connect()
-                self._read_topics()
-                await self._chain.fence(store)
-                packs = PackUploads(store, assignment.archive_id, self._chain.list_erased)
-                session = WriterSession(assignment, self._chain, packs, admin, self._read_settings, self._read_topics)
+                store, chain = self._connect(), self._chain
+                await chain.fence(store, self._read_topics().future_ms)
+                self._points.resume(await chain.read_last_point())
+                packs = PackUploads(store, assignment.archive_id, chain.list_erased, chain.clock)
+                session = WriterSession(
+                    assignment, chain, packs, self._points, admin, self._read_settings, self._read_topics
+                )
                 if not self._stopping:
                     await self._follow(session)
         except (BucketUnreachableError, ArchiveKeyError) as error:  # a new index key reaches the file late

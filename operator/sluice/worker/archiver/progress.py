@@ -20,6 +20,7 @@ from sluice.plan.archive.repairs import Repair, choose_repair
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.archiver.assignment import WriterTopics
 from sluice.worker.archiver.batches import BatchRun
+from sluice.worker.archiver.point_history import GroupOffsets, PointHistory
 from sluice.worker.archiver.survey import SurveyedPartition, WriterSurvey
 
 
@@ -33,6 +34,7 @@ class FollowedPartition:
         problem: the reason why it doesn't advance.
         mark: a time, and the high watermark after that time, which the position is to pass next.
         checked: the number of the last survey after which a Fetch has confirmed the position's epoch.
+        stable_end: the last stable offset, as of the last Fetch.
         stood_at: the offset at which a Fetch got nothing, although the partition had more.
         served: the number of the last Fetch that had records for it.
         replaced_from: the first offset that Kafka has lost. The next commit ends with the lost records.
@@ -49,6 +51,7 @@ class FollowedPartition:
     problem: str = ""
     mark: tuple[int, int] | None = None
     checked: int = 0
+    stable_end: int = -1
     stood_at: int | None = None
     served: int = 0
     replaced_from: int | None = None
@@ -104,23 +107,39 @@ class FollowedPartition:
 
 @dataclass(slots=True)
 class PendingPoint:
-    """A restore point of the survey with the number ``survey``. The copy has yet to pass those ``waiting``."""
+    """A restore point of the survey with the number ``survey``. The copy has yet to pass those ``waiting``.
+
+    Attributes:
+        groups: the groups' offsets in all of Kafka's topics.
+        stable_ends: of the partitions that end before an open transaction, below their high watermarks.
+        left_out: the ids of new topics that aren't waited for.
+    """
 
     point: RestorePoint
     survey: int
     partitions: dict[PartitionId, SurveyedPartition]
     waiting: set[PartitionId]
+    groups: GroupOffsets
+    stable_ends: dict[PartitionId, int] = field(default_factory=dict)
+    left_out: set[str] = field(default_factory=set)
+
+    def leave_out(self, topic_id: str) -> None:
+        """Go on without a new topic."""
+        if topic_id not in self.left_out:
+            self.left_out.add(topic_id)
+            self.waiting -= {place for place in self.waiting if place.topic_id == topic_id}
 
 
 class WriterProgress:
     """Begins at a commit, and takes in surveys and fetched runs. It has no effects."""
 
-    def __init__(self, head: ArchiveCommit, keep_seconds: int) -> None:
+    def __init__(self, head: ArchiveCommit, keep_seconds: int, points: PointHistory) -> None:
         self.topics = WriterTopics(head.names)
         self.partitions: dict[PartitionId, FollowedPartition] = {}
         self.pending: PendingPoint | None = None
         self.surveys = 0
         self._head = head
+        self._points = points
         self._keep_seconds = keep_seconds
         self._base_ms = head.base_ms
         self._problems = dict(head.stuck)
@@ -154,7 +173,8 @@ class WriterProgress:
         if self.pending is not None and self._is_lost(self.pending, survey):
             self.pending = None
         if self.pending is None and survey.point is not None:
-            self.pending = PendingPoint(survey.point, self.surveys, survey.partitions, set(survey.partitions))
+            places = set(survey.partitions)
+            self.pending = PendingPoint(survey.point, self.surveys, survey.partitions, places, survey.groups)
 
     def _take_up(self, survey: WriterSurvey) -> None:
         """Begin at offset 0 if the archive was to have all of a partition, and otherwise where Kafka's log begins."""
@@ -225,7 +245,7 @@ class WriterProgress:
         position, seen = partition.position, partition.seen
         at_point = self.pending.partitions.get(partition.place) if self.pending else None
         if run.has_holes and seen and seen.compacted and at_point and run.first < at_point.end < end:
-            self.pending = None  # compaction may have removed a record of the point, in favour of a later one
+            self._spoil_point(partition)  # compaction may have removed a record of the point, in favour of a later one
         if run.has_holes and seen:  # its settings may have been changed back since
             self._compacted[partition.place.topic_id] = seen.delete_retention_ms
         if base:
@@ -236,12 +256,34 @@ class WriterProgress:
             self._note_gap(partition.place, run.first, run.end, GapCause.COMPACTED)
             partition.position = following.begin_repair(partition.position)
             self._skip_deleted_base(partition)
-            self.pending = None
+            self._spoil_point(partition)
         partition.pass_mark()
+
+    def _spoil_point(self, partition: FollowedPartition) -> None:
+        """Drop the pending point, which would be wrong for this partition. A new topic is only left out of it."""
+        if self.pending is not None and self._points.may_leave_out(partition.place.topic_id):
+            self.pending.leave_out(partition.place.topic_id)
+        else:
+            self.pending = None
 
     def note_replacement(self, partition: FollowedPartition, first: int) -> None:
         """Note that Kafka has lost the records from ``first`` on."""
         partition.replaced_from, partition.readable, self.pending = first, False, None
+
+    def stop_waiting(self) -> None:
+        """Let the pending point end before open transactions, and go without new topics that are still being copied.
+
+        Kafka compacts only below the last stable offset, so no record before such an end gave way to one after it.
+        """
+        if self.is_point_complete() or (pending := self.pending) is None:
+            return
+        for place in list(pending.waiting):
+            partition, at_point = self.partitions[place], pending.partitions[place]
+            is_sound = partition.checked >= pending.survey and not following.is_repairing(partition.position)
+            if is_sound and 0 <= partition.stable_end <= partition.position.offset < at_point.end:
+                pending.stable_ends[place] = partition.position.offset
+            elif self._points.may_leave_out(place.topic_id):
+                pending.leave_out(place.topic_id)
 
     def is_point_complete(self) -> bool:
         """Whether the copy has passed the pending point. A point that can't be right any more is dropped."""
@@ -249,10 +291,10 @@ class WriterProgress:
             return False
         for place in list(pending.waiting):
             partition, at_point = self.partitions[place], pending.partitions[place]
-            position = partition.position
-            if position.offset < at_point.end or partition.checked < pending.survey:
+            position, end = partition.position, pending.stable_ends.get(place, at_point.end)
+            if position.offset < end or partition.checked < pending.survey:
                 continue
-            if UNKNOWN < at_point.epoch < partition.epochs.before(at_point.end):
+            if UNKNOWN < at_point.epoch < partition.epochs.before(end):
                 self.pending = None  # a later leader wrote other records at these offsets
                 return False
             if not following.is_repairing(position):
@@ -262,8 +304,9 @@ class WriterProgress:
     def take_contents(self) -> ArchiveCommit:
         """The next commit, without its chunks and its place in the chain."""
         point = None
-        if self.is_point_complete() and self.pending is not None:
-            point, self.pending = self.pending.point, None
+        if self.is_point_complete() and (pending := self.pending) is not None:
+            point = self._points.complete(pending.point, pending.groups, pending.stable_ends, pending.left_out)
+            self.pending = None
         gaps, self._gaps = self._gaps, []
         stuck = {place: one.problem for place, one in self.partitions.items() if one.problem} | self._problems
         named = {place.topic_id for place in (*self.partitions, *stuck, *(gap.place for gap in gaps))}

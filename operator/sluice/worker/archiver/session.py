@@ -15,7 +15,6 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Final
 
-from sluice.archive.store import read_clock_ms
 from sluice.kafka.errors import KafkaError, error_from_code
 from sluice.kafka.record_errors import CorruptBatchError, DeniedError, DoubtError
 from sluice.kafka.records.leader_epochs import UNKNOWN
@@ -29,6 +28,7 @@ from sluice.plan.kafka_types import kafka_uuid
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.batches import CHUNK_BYTES, split_runs
 from sluice.worker.archiver.committer import PackUploads, WriterChain
+from sluice.worker.archiver.point_history import PointHistory
 from sluice.worker.archiver.progress import FollowedPartition, WriterProgress
 from sluice.worker.archiver.survey import Address, WriterAdmin
 from sluice.worker.kafka_source import is_only_compacted
@@ -46,6 +46,8 @@ _BASE_TURN: Final = 4
 """While there is much to follow, one base is fetched after so many other fetches."""
 _PAUSE_SHARE: Final = 0.1
 """The pause after a small Fetch, and before a survey that an error asks for, as a share of the commits' interval."""
+_PATIENCE_SHARE: Final = 0.5
+"""The time for which a restore point waits for open transactions and new topics, as a share of that interval."""
 
 
 class WriterSession:
@@ -56,6 +58,7 @@ class WriterSession:
         assignment: WriterAssignment,
         chain: WriterChain,
         packs: PackUploads,
+        points: PointHistory,
         admin: WriterAdmin,
         settings: Callable[[], ConnectionSettings],
         read_topics: Callable[[], WriterTopics],
@@ -67,7 +70,8 @@ class WriterSession:
         self._admin = admin
         self._settings = settings
         self._read_topics = read_topics
-        self._progress = WriterProgress(chain.head, assignment.keep_seconds)
+        self._progress = WriterProgress(chain.head, assignment.keep_seconds, points)
+        self._patience_ends = 0.0
         self._pause = assignment.commit_seconds * _PAUSE_SHARE
         self._fetchers: dict[Address, asyncio.Event] = {}
         self._tasks: list[asyncio.Task[None]] = []
@@ -132,10 +136,15 @@ class WriterSession:
             if (settings := self._settings()) != self._admin.settings:  # a token was renewed
                 await self._admin.close()
                 self._admin.settings = settings
-            topics = self._read_topics()
+            topics, clock = self._read_topics(), self._chain.clock
+            if clock.is_overruled(topics.future_ms):  # the next session begins at the present time
+                self.end()
+                return
             waited = {one: one.position.offset for one in progress.partitions.values() if one.is_behind}
             with_point = is_regular and progress.pending is None
-            survey = await self._admin.survey(self._assignment, topics, with_point=with_point)
+            survey = await self._admin.survey(self._assignment, topics, clock.read_ms(), with_point=with_point)
+            if with_point:
+                self._patience_ends = time.monotonic() + self._assignment.commit_seconds * _PATIENCE_SHARE
             progress.take_survey(topics, survey, with_point=with_point)
             self._keys = ("", {})
             for address in {seen.leader for seen in survey.partitions.values()} - self._fetchers.keys():
@@ -171,6 +180,8 @@ class WriterSession:
                 one.problem = reasons[one.name]
 
     def _commit_if_complete(self) -> None:
+        if time.monotonic() >= self._patience_ends:
+            self._progress.stop_waiting()
         if self._progress.is_point_complete():
             self._commit_due.set()
 
@@ -199,7 +210,7 @@ class WriterSession:
                 connection.close()
 
     def _list_readable(self, address: Address) -> list[FollowedPartition]:
-        day = format_key_day(read_clock_ms())
+        day = format_key_day(self._chain.clock.read_ms())
         if day != self._keys[0]:
             self._keys = (day, choose_keys(self._progress.topics.keys, day))
         partitions = []
@@ -253,6 +264,7 @@ class WriterSession:
             if part.error or part.diverging is not None:
                 await self._take_refusal(connection, one, part, offset)
                 continue
+            one.stable_end = part.last_stable_offset
             if not base:
                 one.checked = survey
             if part.records:
@@ -270,7 +282,7 @@ class WriterSession:
         end, epochs = (one.base_end, None) if base else (None, one.epochs)
         try:
             for run in split_runs(part.records, one.find_next(base=base), end, part.aborted, str(one.name), epochs):
-                self._progress.advance(one, run, part.high_watermark, read_clock_ms(), base=base)
+                self._progress.advance(one, run, part.high_watermark, self._chain.clock.read_ms(), base=base)
                 self._packs.add(one.place, run, key_id, key, base=base)
                 one.served = self._fetches
                 if not base:

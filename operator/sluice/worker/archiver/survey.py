@@ -8,7 +8,6 @@ from typing import Final, NamedTuple
 
 from kafka.protocol.metadata import MetadataRequest
 
-from sluice.archive.store import read_clock_ms
 from sluice.kafka.admin.configs import ConfigAdmin
 from sluice.kafka.admin.groups import GroupAdmin
 from sluice.kafka.admin.offsets import LATEST
@@ -16,7 +15,7 @@ from sluice.kafka.admin.security import SecurityAdmin
 from sluice.kafka.admin.transactions import TransactionAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import RefusedError
-from sluice.plan.archive.commits import RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.following import list_other_topics, select_recorded_acls
 from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
 from sluice.worker.archiver.assignment import OFFSETS_TOPIC, WriterAssignment, WriterTopics
@@ -24,7 +23,6 @@ from sluice.worker.archiver.partition_sizes import read_partition_sizes
 
 _COMPACTION: Final = ("cleanup.policy", "delete.retention.ms")
 _DEFAULT_DELETE_RETENTION_MS: Final = 86_400_000
-_MOST_OTHER_NAMES: Final = 20
 Address = tuple[str, int]
 
 
@@ -48,6 +46,7 @@ class WriterSurvey:
         problems: the reasons why others can't. That of a whole topic stands at its partition 0.
         deleted: the ids of topics that Kafka doesn't have.
         point: a restore point, if one was asked for, and Kafka told all that belongs in it.
+        groups: with a point, the groups' offsets in all of Kafka's topics, which a later point may need.
     """
 
     time_ms: int
@@ -56,6 +55,7 @@ class WriterSurvey:
     problems: dict[PartitionId, str] = field(default_factory=dict)
     deleted: set[str] = field(default_factory=set)
     point: RestorePoint | None = None
+    groups: dict[str, dict[PartitionId, int]] = field(default_factory=dict)
 
 
 class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
@@ -72,9 +72,11 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             )
         return {broker.node_id: (broker.host, broker.port) for broker in response.brokers}
 
-    async def survey(self, assignment: WriterAssignment, given: WriterTopics, *, with_point: bool) -> WriterSurvey:
+    async def survey(
+        self, assignment: WriterAssignment, given: WriterTopics, now_ms: int, *, with_point: bool
+    ) -> WriterSurvey:
         """Look at the ``given`` topics. Raises `KafkaError` only if nothing can be said of any."""
-        survey = WriterSurvey(read_clock_ms())
+        survey = WriterSurvey(now_ms)
         groups: dict[str, dict[TopicPartition, int]] = {}
         acls: list[AclBinding] = []
         in_kafka: dict[str, TopicDescription] = {}
@@ -113,14 +115,15 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             at_point = [
                 _describe_at_point(survey, topic, configs.found[name], sizes) for name, topic in sorted(topics.items())
             ]
+            survey.groups = _identify_offsets(groups, in_kafka | topics)
             offsets = {
-                group: {PartitionId(topics[p.topic].id, p.partition): at for p, at in committed.items() if p in places}
-                for group, committed in sorted(groups.items())
+                group: {place: at for place, at in committed.items() if place in survey.partitions}
+                for group, committed in survey.groups.items()
             }
             committed_in = {group: at for group, at in offsets.items() if at}
             others = list_other_topics(in_kafka.values(), topics, given.others)
             survey.point = RestorePoint(
-                survey.time_ms, at_point, committed_in, acls, len(others), tuple(others[:_MOST_OTHER_NAMES])
+                survey.time_ms, at_point, committed_in, acls, len(others), tuple(others[:MOST_OTHER_NAMES])
             )
         return survey
 
@@ -185,12 +188,25 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         for place, offset in offsets.items():
             opened = [(p.transaction_start, p.producer_id) for p in producers[place] if p.transaction_start is not None]
             reasons[place] = (
-                f"{place} waits at offset {offset} for an open transaction of producer {min(opened)[1]}. If the"
-                " transaction outlasts its timeout, abort it with kafka-transactions.sh"
+                f"{place} waits at offset {offset} for an open transaction of producer {min(opened)[1]}. Check that"
+                " its application runs and commits. Abort only a transaction that kafka-transactions.sh find-hanging"
+                " lists: aborting another can lose records that the application counts as written"
                 if opened
                 else f"{place} stays at offset {offset}: its leader sends no records. Check the broker"
             )
         return reasons
+
+
+def _identify_offsets(
+    groups: Mapping[str, Mapping[TopicPartition, int]], topics: Mapping[str, TopicDescription]
+) -> dict[str, dict[PartitionId, int]]:
+    """The groups' offsets by topic id. Groups share the keys, since several surveys may be kept."""
+    places = {place for committed in groups.values() for place in committed if place.topic in topics}
+    ids = {place: PartitionId(topics[place.topic].id, place.partition) for place in places}
+    return {
+        group: {ids[place]: offset for place, offset in committed.items() if place in ids}
+        for group, committed in sorted(groups.items())
+    }
 
 
 def _describe_at_point(

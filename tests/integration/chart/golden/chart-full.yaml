@@ -2011,16 +2011,16 @@ spec:
         description: Somebody has deleted records or a topic in Kafka despite the hold. The other records are still held.
         runbook_url: https://docs.example/runbooks/SluiceHoldBroken.md
     - alert: SluiceArchiveBehind
-      expr: 'time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds) > 300
-
-        '
-      for: 5m
+      expr: "abs(time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds))\n  > max by (namespace,\
+        \ name) (sluice_archive_late_after_seconds)\nor\nmax by (namespace, name) (sluice_object_ready{kind=\"Archive\", reason=~\"\
+        PartitionsStuck|ClockSkew\"} == 0)\n"
+      for: 8m
       labels:
         severity: critical
       annotations:
         summary: Archive {{ $labels.namespace }}/{{ $labels.name }} has no recent restore point
-        description: A disaster would cost the records of the last {{ $value | humanizeDuration }}. The Archive's condition
-          Ready says why.
+        description: The newest restore point is older than the Archive's spec.lateAfter, lacks a partition's recent records,
+          or has a wrong time. A disaster would cost all that came after it. The Archive's condition Ready says why.
         runbook_url: https://docs.example/runbooks/SluiceArchiveBehind.md
     - alert: SluiceArchiveIncomplete
       expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"Archive\", type=~\"\

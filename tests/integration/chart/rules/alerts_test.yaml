@@ -417,13 +417,47 @@ tests:
         values: '0x30'
       - series: 'sluice_archive_restore_point_timestamp_seconds{namespace="demo",name="well"}'
         values: '0+60x30'
+      - series: 'sluice_archive_restore_point_timestamp_seconds{namespace="demo",name="patient"}'
+        values: '0x30'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="main"}'
+        values: '120x30'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="well"}'
+        values: '120x30'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="patient"}'
+        values: '1200x30'
     promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceArchiveBehind", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{severity="critical"}'
+            value: 2
       - expr: count by (severity) (ALERTS{alertname="SluiceArchiveBehind", alertstate="firing"})
         eval_time: 9m
       - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceArchiveBehind", alertstate="firing"})
         eval_time: 15m
         exp_samples:
           - labels: '{severity="critical", namespace="demo", name="main"}'
+            value: 1
+  - name: 'an archive has a point in the future, or a transaction that never ends'
+    interval: 1m
+    input_series:
+      - series: 'sluice_archive_restore_point_timestamp_seconds{namespace="demo",name="future"}'
+        values: '259200x30'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="future"}'
+        values: '120x30'
+      - series: 'sluice_archive_restore_point_timestamp_seconds{namespace="demo",name="hanging"}'
+        values: '0+60x30'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="hanging"}'
+        values: '120x30'
+      - series: 'sluice_object_ready{kind="Archive",namespace="demo",name="hanging",reason="PartitionsStuck"}'
+        values: '0x30'
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="SluiceArchiveBehind", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{name="future"}'
+            value: 1
+          - labels: '{name="hanging"}'
             value: 1
   - name: 'an archive leaves a topic out'
     interval: 1m

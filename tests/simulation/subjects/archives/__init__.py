@@ -3,6 +3,7 @@
 from tests.simulation.subjects.archives.clients import ArchivedClients
 from tests.simulation.subjects.archives.contents import ArchiveContents
 from tests.simulation.subjects.archives.disasters import Disasters
+from tests.simulation.subjects.archives.lateness import ArchiveLateness, WriterClocks
 from tests.simulation.subjects.archives.replays import ArchiveReplays
 from tests.simulation.subjects.archives.retention import ArchiveRetention
 from tests.simulation.subjects.archives.revocations import ArchivedRevocations
@@ -12,6 +13,7 @@ from tests.simulation.subjects.archives.vault_backups import VaultBackups
 
 __all__ = [
     "ArchiveContents",
+    "ArchiveLateness",
     "ArchiveReplays",
     "ArchiveRetention",
     "ArchiveSecrecy",
@@ -21,4 +23,5 @@ __all__ = [
     "Disasters",
     "StorageFaults",
     "VaultBackups",
+    "WriterClocks",
 ]

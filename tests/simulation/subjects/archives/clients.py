@@ -9,6 +9,7 @@ from tests.simulation.subjects.archives.model import KafkaHistory
 from tests.simulation.subjects.cluster import CLUSTER_REF
 
 ORDERS, CUSTOMERS, CLICKS = NAMES = "orders", "customers", "clicks"
+CONNECT_OFFSETS = "__connect_offsets"
 GROUPS = ("billing", "mail")
 LABELS = {"archive": "yes"}
 MOST_PARTITIONS = 3
@@ -27,6 +28,7 @@ class ArchivedClients(Subject):
 
     Attributes:
         history: the `KafkaHistory`.
+        transaction: the last one, which may be open.
         are_stopped: clients stay away from a cluster until it is restored.
     """
 
@@ -36,7 +38,7 @@ class ArchivedClients(Subject):
     def prepare(self):
         self.history = KafkaHistory()
         self._numbers = itertools.count(1)
-        self._transaction = None
+        self.transaction = None
         self.adopt(self.simulation.kafka)
 
     def adopt(self, kafka):
@@ -65,20 +67,23 @@ class ArchivedClients(Subject):
         kafka = self.simulation.kafka
         self._end_transaction()
         transaction = None if kind in ("plain", "tombstones") else kafka.begin(f"shop-{next(self._numbers)}")
-        timestamp = int((self.simulation.now - to_seconds(age)) * 1000)
+        self.write_batches(name, transaction=transaction, are_tombstones=kind == "tombstones", age=age)
+        self.transaction = transaction
+        if kind == "aborted":
+            kafka.abort(transaction)
+        elif kind == "committed":
+            kafka.commit(transaction)
+
+    def write_batches(self, name, *, transaction=None, are_tombstones=False, age="0s"):
+        kafka, timestamp = self.simulation.kafka, int((self.simulation.now - to_seconds(age)) * 1000)
         for partition in kafka.topics[name].partitions:
             records = [
-                NewRecord(KEYS[n % 3], None if kind == "tombstones" else VALUE_PREFIX + b"%d" % n, (("n", b"%d" % n),))
+                NewRecord(KEYS[n % 3], None if are_tombstones else VALUE_PREFIX + b"%d" % n, (("n", b"%d" % n),))
                 for n in itertools.islice(self._numbers, 2)
             ]
             if partition.leader is not None:
                 dated = [record._replace(timestamp=timestamp) for record in records]
                 kafka.produce(name, partition.index, *dated, transaction=transaction)
-        self._transaction = transaction
-        if kind == "aborted":
-            kafka.abort(transaction)
-        elif kind == "committed":
-            kafka.commit(transaction)
 
     @action(4, when=_is_open, group=GROUPS, name=NAMES, back=(0, 1, 3, 100))
     def consume(self, group, name, back):
@@ -90,6 +95,12 @@ class ArchivedClients(Subject):
     def create_clicks(self):
         self.simulation.kafka.create_topic(CLICKS, 1, {"retention.ms": str(5 * _DAY_MS)})
         self.produce(name=CLICKS, kind="plain", age="0s", then=0)
+
+    @action(1, when=lambda clients: not clients.are_stopped and not _is_open(clients, CONNECT_OFFSETS))
+    def start_connector(self):
+        """Its topic has a name like Kafka's internal ones."""
+        self.simulation.kafka.create_topic(CONNECT_OFFSETS, 1, {"retention.ms": str(5 * _DAY_MS)})
+        self.write_batches(CONNECT_OFFSETS)
 
     @action(1.5, when=lambda clients, again: _is_open(clients, CLICKS), again=(False, True))
     def delete_clicks(self, again):
@@ -125,6 +136,6 @@ class ArchivedClients(Subject):
         self._end_transaction()
 
     def _end_transaction(self):
-        if self._transaction is not None and self._transaction.open:
-            self.simulation.kafka.commit(self._transaction)
-        self._transaction = None
+        if self.transaction is not None and self.transaction.open:
+            self.simulation.kafka.commit(self.transaction)
+        self.transaction = None

@@ -30,7 +30,10 @@ def _fold_keys(written):
 
 
 class ArchiveContents(Subject):
-    """``points`` has the commits with a restore point, by number, and ``newest`` the last of them."""
+    """``points`` has the commits with a restore point, by number, and ``newest`` the last of them.
+
+    A subject that plays wrong clocks sets ``correct_times``, which returns a commit with its true times.
+    """
 
     name = "contents"
 
@@ -39,6 +42,7 @@ class ArchiveContents(Subject):
         self._history = self.simulation.clients.history
         self._repository = self._looked_at = self._expiry = None
         self._digests, self._followed, self._followed_since = {}, set(), {}
+        self.correct_times, self._point_seconds = lambda commit: commit, set()
         self._last_change, self._last_time = 0, self.simulation.now
 
     def check(self):
@@ -115,6 +119,8 @@ class ArchiveContents(Subject):
             await self._compare_oldest_point()
 
     async def _take_commit(self, commit):
+        self._point_seconds.update([commit.point.time_ms // 1000] if commit.point else [])
+        commit = self.correct_times(commit)
         time = commit.time_ms / 1000
         self._digests[commit.number] = commit.digest
         # A point that was pending when the writer left a topic still has that topic, so earlier times are kept.
@@ -166,13 +172,15 @@ class ArchiveContents(Subject):
         followed_since = self._followed_since.get(topic.topic_id, first)
         if dict(topic.config) not in list_values_between(history.settings, first, last):
             violate("a restore point has the topics' settings", f"{place}: {topic.config}")
-        for (group, partition), offsets in history.offsets.items():
-            found = commit.point.groups.get(group, {}).get((topic.topic_id, partition))
-            if group in GROUPS and found not in list_values_between(offsets, first, last):
-                violate("a restore point has the groups' offsets", f"{place}: {group} at {found}, not {offsets}")
-        for partition in history.written:
+        self._check_offsets(commit, topic)
+        for partition, written in history.written.items():
+            whole_until = first
+            if (held_ms := commit.point.held_back.get((topic.topic_id, partition))) is not None:
+                whole_until, end = held_ms / 1000 - _ROUNDING, topic.ends[partition]
+                if not any(one.batch.transactional and one.batch.base <= end <= one.record.offset for one in written):
+                    violate("only a transaction holds a partition back", f"{place} ends at {end} in {partition}")
             for one in history.list_committed(partition):
-                if one.record.appended > first or one.lost <= last:
+                if one.record.appended > whole_until or one.lost <= last:
                     continue
                 if partition >= len(topic.ends) or one.record.offset >= topic.ends[partition]:
                     violate("a restore point has all that came before its time", f"{place} ends before {one}")
@@ -180,6 +188,28 @@ class ArchiveContents(Subject):
                 is_excused |= self.simulation.expiry.may_be_erased(history, one)
                 if one.archived == math.inf and not (one.is_in_gap or is_excused):
                     violate("the archive has each committed record, or tells a gap", f"{place}: {one}")
+
+    def _check_offsets(self, commit, topic):
+        """With held-back partitions, groups are as they were before the first record that the point lacks there."""
+        point, (first, last), violate = commit.point, find_span(commit), self.simulation.violate
+        ends = {one.topic_id: one.ends for one in point.topics}
+        lacking = [
+            one.record.appended
+            for topic_id, partition in point.held_back
+            for one in self._history.topics[topic_id].written[partition]
+            if one.record.offset >= ends[topic_id][partition] and one.lost > last
+        ]
+        first = min([first, *(time_ms / 1000 - _ROUNDING for time_ms in point.held_back.values())])
+        for (group, partition), offsets in self._history.topics[topic.topic_id].offsets.items():
+            found = point.groups.get(group, {}).get((topic.topic_id, partition))
+            if group not in GROUPS or (found is not None and lacking and found == topic.starts[partition]):
+                continue
+            details = f"{topic.name} at commit {commit.number}: {group} at {found}, not {offsets}"
+            if found not in list_values_between(offsets, first, last):
+                violate("a restore point has the groups' offsets", details)
+            earlier = [offset or 0 for offset in list_values_between(offsets, 0, min(lacking, default=last))]
+            if found is not None and found > max(topic.starts[partition], *earlier):
+                violate("a restore point has the output of all that its groups count as done", details)
 
     async def _compare_newest_point(self):
         if await self._repository.catalog.find_point() is None:
@@ -247,7 +277,7 @@ class ArchiveContents(Subject):
             violate("the status names a commit of the archive", mark)
         if shown := status.get("restorePoint"):
             second = datetime.fromisoformat(shown).timestamp()
-            if all(commit.point.time_ms // 1000 != second for commit in reversed(self.points.values())):
+            if second not in self._point_seconds:
                 violate("the status names a restore point that the archive has", shown)
 
     def _explain_lack(self):

@@ -9,7 +9,7 @@ from datetime import datetime
 from sluice.api.objects import Key
 from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject, action
-from tests.simulation.subjects.archives.clients import GROUPS, NAMES
+from tests.simulation.subjects.archives.clients import CONNECT_OFFSETS, GROUPS, NAMES
 from tests.simulation.subjects.archives.model import match_copies
 from tests.simulation.subjects.archives.storage import ARCHIVE, COPIES
 from tests.simulation.subjects.cluster import CLUSTER
@@ -19,6 +19,7 @@ _RESTORE = {"archive": {"name": ARCHIVE.name}}
 _EXACT = "a restore has the records of its point, once and in order"
 _MOST_DISASTERS = 2
 _OFFSETS_SECONDS = 7 * 86_400
+_PREFIXES = (COPIES, CONNECT_OFFSETS)
 _RECORD = "sluice-restore"
 _POLICY = "cleanup.policy"
 
@@ -178,7 +179,7 @@ class Disasters(Subject):
             if "or they expired" in status.get("message", ""):
                 if simulation.now - datetime.fromisoformat(status["startTime"]).timestamp() < _OFFSETS_SECONDS:
                     simulation.violate("a restore keeps its positions", f"{key}: {status}")
-                for name in [*(name for name in kafka.topics if name in NAMES or name.startswith(COPIES)), _RECORD]:
+                for name in [*(name for name in kafka.topics if name in NAMES or name.startswith(_PREFIXES)), _RECORD]:
                     kafka.delete_topic(name)
                 simulation.wait(90)
 
@@ -236,7 +237,7 @@ class Disasters(Subject):
     def _check_restore(self, kafka, commit, newest, status):
         simulation, warnings = self.simulation, " ".join(status.get("warnings", ()))
         ended = datetime.fromisoformat(status["completionTime"]).timestamp()
-        for topic in (one for one in commit.point.topics if one.name in NAMES or one.name.startswith(COPIES)):
+        for topic in (one for one in commit.point.topics if one.name in NAMES or one.name.startswith(_PREFIXES)):
             target = self._history.find(kafka, topic.name)
             if target is None or len(target.topic.partitions) < len(topic.ends):
                 simulation.violate("a restore creates the topics of its point", topic)

@@ -15,7 +15,7 @@ from sluice.worker.archiver import maintenance, process
 from tests.simulation import processes
 from tests.simulation.bucket import MemoryBucket, MemoryVault
 from tests.simulation.subject import Subject, action
-from tests.simulation.subjects.archives.clients import CLICKS, CUSTOMERS, LABELS, NAMES, ORDERS
+from tests.simulation.subjects.archives.clients import CLICKS, CONNECT_OFFSETS, CUSTOMERS, LABELS, NAMES, ORDERS
 from tests.simulation.subjects.archives.decoding import decode_once
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.faults import Faults
@@ -138,7 +138,10 @@ class ArchiveStorage(Subject):
     def begin(self):
         simulation = self.simulation
         vault = {"vault": {"address": "https://vault.example:8200", "secretName": ROOT_SECRET}}
-        topics = {"names": [name for name in NAMES if name not in self._by_label], "prefixes": [COPIES]}
+        topics = {
+            "names": [name for name in NAMES if name not in self._by_label],
+            "prefixes": [COPIES, CONNECT_OFFSETS],
+        }
         spec = {
             "clusterRef": {"name": CLUSTER.name},
             "topics": topics | ({"selector": {"matchLabels": LABELS}} if self._by_label else {}),
@@ -158,7 +161,7 @@ class ArchiveStorage(Subject):
     @property
     def selected(self):
         labelled = [name for name in self._by_label if self.simulation.get(Key("Topic", "shop", name))]
-        return [*self._named, *labelled]
+        return [*self._named, *labelled, CONNECT_OFFSETS]
 
     def choose_objects(self, folder, back):
         """The object that was created ``back`` objects ago in a folder, or its first; none if it is empty."""

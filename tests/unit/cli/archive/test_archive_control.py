@@ -104,6 +104,18 @@ async def test_show_tells_the_restore_point_or_what_is_missing(world):
     assert json.loads((await run("show", "-o json"))[1])["archiveId"] == world.status(MAIN)["archiveId"]
 
 
+async def test_show_names_twenty_topics_and_all_of_them_in_json(world):
+    for name in ("sluice-probe", *(f"shop-{number:02}" for number in range(29))):
+        world.kafka.create_topic(name, 1)
+    await start(world)
+    _, told = await run("show")
+    assert "Topics:            30: orders, shop-00, " in told
+    assert "shop-18 and 10 more (-o json lists them)" in told
+    assert "Sluice's topics:   sluice-replay-audit, sluice-replay-ledger" in told
+    assert "sluice-probe (" in told
+    assert json.loads((await run("show", "-o json"))[1])["topicNames"][-1] == "shop-28"
+
+
 async def test_verify_never_reports_an_earlier_result(world):
     await start(world)
     code, told = await run("verify")

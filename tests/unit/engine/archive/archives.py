@@ -46,14 +46,14 @@ async def open_bucket(world, root_key=None):
     return await ArchiveRepository.open(world.bucket().open(), root_key or make_root_key())
 
 
-async def commit(world, *, point=True, root_key=None, **fields):
+async def commit(world, *, point=True, root_key=None, skew=timedelta(), **fields):
+    """``point`` may be a dict of its fields. ``skew`` is the error of the writer's clock."""
     catalog = (await open_bucket(world, root_key)).catalog
-    head, timeline, now = catalog.head, catalog.amendments.timelines[-1], int(world.now.timestamp() * 1000)
+    head, timeline, now = catalog.head, catalog.amendments.timelines[-1], int((world.now + skew).timestamp() * 1000)
     number = head.number + 1 if head else 1
     new = ArchiveCommit(number, head.digest if head else "", "w", now, timeline.number, timeline.kafka_id, **fields)
-    points = (
-        {"point": RestorePoint(now, (), {}), "point_commit": number} if point else {"point_commit": head.point_commit}
-    )
+    taken = replace(RestorePoint(now, (), {}), **(point if isinstance(point, dict) else {}))
+    points = {"point": taken, "point_commit": number} if point else {"point_commit": head.point_commit}
     return await catalog.commit_chain.append(replace(new, **points))
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from sluice.plan.archive import selection
 from sluice.plan.times import format_time
 from tests.unit.engine.archive.archives import (
     BY_LABEL,
@@ -34,6 +35,51 @@ async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(wor
     message = world.message(key, "AllTopicsArchived")
     assert "american: its Topic's spec.residency doesn't allow eu" in message
     assert "odrers: Kafka has no such topic" in message
+
+
+async def test_a_prefix_and_a_selector_that_match_nothing_are_named(world):
+    world.put("Topic", "orders", {}, labels=LABEL)
+    topics = {"prefixes": ["shop.", "__consumer"], "selector": {"matchLabels": {"archive": "true"}}}
+    await world.settle(key := world.put_archive(topics=topics))
+    await commit(world)
+    await go_on(world, key)
+    assert world.message(key) == "Sluice archives 0 topics, besides 2 of its own"
+    assert world.condition(key, "AllTopicsArchived") == ("False", "TopicsLeftOut")
+    message = world.message(key, "AllTopicsArchived")
+    assert message.startswith("the archive gets no topics but Sluice's own; no topic that can be archived begins with")
+    assert ('"__consumer", "shop."' in message, "spec.topics.selector matches no Topic" in message) == (True, True)
+    await go_on(world, world.put_archive(topics={"prefixes": ["shop."], **BY_LABEL}))
+    assert world.message(key, "AllTopicsArchived").startswith('no topic that can be archived begins with "shop."')
+    world.kafka.create_topic("shop.a", 1)
+    await go_on(world, key)
+    assert world.condition(key, "AllTopicsArchived") == ("True", "Applied")
+
+
+async def test_all_topics_of_an_empty_kafka_are_not_reported_as_a_backup(world):
+    world.kafka.delete_topic("orders")
+    await world.settle(key := world.put_archive())
+    assert "no topics but Sluice's own: create a topic" in world.message(key, "AllTopicsArchived")
+
+
+async def test_a_users_topic_with_two_underscores_is_taken_up_after_an_upgrade(world, monkeypatch):
+    offsets = "__amazon_msk_connect_offsets_debezium"
+    for name in (offsets, "__amazon_msk_canary", "__remote_log_metadata"):
+        world.kafka.create_topic(name, 1)
+    with monkeypatch.context() as before:
+        before.setattr(selection, "INTERNAL_TOPICS", {offsets, *selection.INTERNAL_TOPICS})
+        await world.settle(key := world.put_archive())
+    assert list_archived(world) == {"orders"}
+    await go_on(world, key)
+    assert list_archived(world) == {"orders", offsets}
+    assert world.status(key)["topicNames"] == [offsets, "orders"]
+    assert {"__amazon_msk_canary", "__remote_log_metadata"} <= set(world.status(key)["internalTopics"])
+    assert world.condition(key, "AllTopicsArchived") == ("True", "Applied")
+
+
+def test_the_names_in_a_status_fit_into_an_object():
+    names = {str(number): f"{number:0249}" for number in range(8000)}
+    fields = selection.ArchiveSelection(names, {}).list_for_status()
+    assert (fields["topics"], len(fields["topic_names"])) == (8000, 1984)
 
 
 async def test_a_topic_in_its_deletion_window_keeps_its_residency(world):

@@ -76,6 +76,18 @@ async def test_a_rehearsal_never_takes_over_even_when_the_live_writer_pauses_lat
     assert "rehearsal" in message
 
 
+async def test_a_former_writers_clock_neither_delays_a_restored_cluster_nor_hides_a_rehearsal(world, archive):
+    await commit(world, skew=timedelta(days=3))
+    await replace_kafka(world, "second")
+    set_restore(world, archive, "Completed", commit=1, newestCommit=1, startTime=format_time(world.now))
+    await commit(world, skew=timedelta(days=-3))
+    assert "rehearsal" in (await fail(world, archive, 3600))[1]
+    last = await commit(world, skew=timedelta(days=3))
+    set_restore(world, archive, "Completed", newestCommit=last.number)
+    await go_on(world, archive)
+    assert read_assignment(world).timeline == 2
+
+
 async def test_of_two_archives_on_one_prefix_the_first_writes(world, archive):
     second = world.put_archive("another")
     reason, message = await fail(world, second)

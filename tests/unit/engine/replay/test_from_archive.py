@@ -268,7 +268,9 @@ async def test_a_range_that_reaches_into_an_earlier_topic_of_the_name_is_told_wi
     assert f"id {former}, with records from 2026-08-16T00:00:00Z" in message
     assert live in message
 
-    frozen = await plan(world, uid="2", clusterRef=OWN, **read_from())
+    assert await refuse(world, uid="everything", clusterRef=OWN, **read_from()) == message
+
+    frozen = await plan(world, uid="2", clusterRef=OWN, **read_from(onExpired="Skip"))
     assert frozen["sourceTopicId"] == live
     assert any(former in text for text in frozen["warnings"])
 
@@ -277,6 +279,14 @@ async def test_a_range_that_reaches_into_an_earlier_topic_of_the_name_is_told_wi
 
     frozen = await plan(world, uid="4", clusterRef=OWN, **read_from(archive={**ARCHIVE, "topicId": former}))
     assert (frozen["sourceTopicId"], list_ranges(frozen)) == (former, {(0, 30)})
+
+
+async def test_a_replay_of_everything_is_refused_if_the_topic_was_created_again_and_is_empty(world, archive):
+    former = await archive_deleted(archive, "source")
+    archive.add_topic("source", 3, topic_id=find_topic_id(world, "source"))
+    await archive.commit(point=True)
+    message = await refuse(world, clusterRef=OWN, **read_from())
+    assert (f"id {former}, with records from" in message, "spec.source.archive.topicId" in message) == (True, True)
 
 
 async def archive_restored(world, archive):
@@ -319,7 +329,7 @@ async def test_a_time_before_the_archives_beginning_is_refused_also_if_no_record
 async def test_without_the_live_topic_the_newest_is_read_and_the_plan_says_so(world, archive):
     await archive_deleted(archive, "source")
     newest = await archive_deleted(archive, "source")
-    frozen = await plan(world, clusterRef=OWN, **read_from())
+    frozen = await plan(world, clusterRef=OWN, **read_from(onExpired="Skip"))
     assert frozen["sourceTopicId"] == newest
     assert any(f"(id {find_topic_id(world, 'source')}) that isn't archived" in text for text in frozen["warnings"])
 

@@ -237,8 +237,20 @@ async def test_a_topic_that_was_made_anew_is_told_of(world: World, somebody: boo
     assert reason == "TopicRecreated"
     assert former in message
     assert world.kafka.topics["orders"].id in message
+    assert message.endswith("Its former records are gone")
     await world.settle(key)
     assert len(world.events) == 1
+
+
+async def test_a_topic_that_was_created_again_is_told_how_to_get_its_records_from_an_archive(world: World) -> None:
+    await world.settle(key := topic(world, "orders"))
+    world.merge(world.put_archive(), {"status": {"restorePoint": "2026-01-01T00:00:00Z"}})
+    former = world.kafka.topics["orders"].id
+    world.kafka.delete_topic("orders")
+    world.restart()
+    await world.settle(key)
+    ((_, _, message),) = world.events
+    assert message.endswith(f"--archive main --source orders --topic-id={former} --target orders")
 
 
 # The scan

@@ -467,7 +467,7 @@ async def test_no_point_is_taken_while_groups_are_hidden(bench, fault):
     kafka.produce("orders", 0, "goes on")
     bench.start()
     await bench.expect_no_point(RESTORE_POINTS)
-    assert describe_stuck(bench.archive.head).startswith("no restore point can be taken: ")
+    assert describe_stuck(bench.archive.head.stuck).startswith("no restore point can be taken: ")
     await bench.check()
     kafka.offline, kafka.authorizer = set(), False
     assert "billing" in (await bench.await_point()).groups

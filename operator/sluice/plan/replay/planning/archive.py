@@ -159,13 +159,16 @@ def list_archive_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput,
 
 
 def _explain_earlier(name: str, asked: Mapping[int, AskedBounds], archived: SourceInArchive) -> str | None:
-    """The refusal of a range by time that another incarnation begins earlier than the chosen one, in any partition."""
+    """The refusal of a range that another incarnation begins earlier than the chosen one, in any partition.
+
+    A restored topic continues its former id, so from ``Earliest`` on it is read with a warning, unless it is empty.
+    """
+    own, others = archived.chosen, _find_reached(asked, archived)
     if (since := milliseconds_or_none(min(filter(None, (b.from_time for b in asked.values())), default=None))) is None:
-        return None
-    own = archived.chosen
+        since, others = 0, [other for other in others if other.restored_ms is None or not own.times]
     earlier = [
         other
-        for other in _find_reached(asked, archived)
+        for other in others
         if any(
             since <= last and (number not in own.times or max(first, since) < own.times[number][0])
             for number, (first, last) in other.times.items()

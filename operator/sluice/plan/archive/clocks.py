@@ -1,0 +1,90 @@
+"""Wrong clocks of an archive's writer or operator: how they are noticed, told and undone."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sluice.plan.archive.commits import WRITER_CLOCK, ArchiveCommit
+from sluice.plan.text import format_count
+
+MOST_SKEW_MS: Final = 120_000
+"""Clocks that differ by more count as wrong."""
+_REMEDY: Final = (
+    "Correct the clock of the writer's or the operator's node, whichever is wrong. Once both are right, a running"
+    " writer returns to the present time by itself, within a few minutes"
+)
+
+
+class CommitSighting(NamedTuple):
+    """The newest commit's ``number`` at the operator's last look, and the time of that look.
+
+    ``backdated`` counts the new commits in a row that were dated long before the look at which they were still missing.
+    """
+
+    number: int
+    time_ms: int
+    backdated: int = 0
+
+    @property
+    def is_writer_behind(self) -> bool:
+        """Whether the writer's clock is behind the operator's. A single commit may only have been stored late."""
+        return self.backdated > 1
+
+
+def note_sighting(before: CommitSighting | None, head: ArchiveCommit, now_ms: int) -> CommitSighting:
+    """The sighting after a look at the newest commit."""
+    if before is None or head.number == before.number:
+        return CommitSighting(head.number, now_ms, before.backdated if before else 0)
+    is_backdated = min(before.time_ms, now_ms) - head.time_ms > MOST_SKEW_MS
+    return CommitSighting(head.number, now_ms, before.backdated + 1 if is_backdated else 0)
+
+
+def find_future_time(head: ArchiveCommit | None, now_ms: int) -> int:
+    """The time of the newest commit if it lies in the future, or else 0.
+
+    The limit is lower than the writer's, so that a writer never waits for an operator that sees nothing wrong.
+    """
+    return head.time_ms if head is not None and head.time_ms - now_ms > MOST_SKEW_MS // 2 else 0
+
+
+def set_back(head: ArchiveCommit, now_ms: int) -> ArchiveCommit:
+    """A commit without its times in the future. The true ones aren't known, so they count as long ago."""
+    positions = {
+        place: position._replace(caught_up_ms=0) if position.caught_up_ms > now_ms else position
+        for place, position in head.positions.items()
+    }
+    base_ms = 0 if head.base_ms > now_ms else head.base_ms
+    return replace(head, time_ms=min(head.time_ms, now_ms), base_ms=base_ms, positions=positions)
+
+
+def explain_clock_skew(
+    head: ArchiveCommit | None, point_ms: int | None, now_ms: int, *, is_writer_behind: bool
+) -> str | None:
+    """The sign that the writer's or the operator's clock is wrong, with the remedy; None without one."""
+    if head is None:
+        return None
+    if (latest := max(head.time_ms, point_ms or 0)) - now_ms > MOST_SKEW_MS:
+        return f"the archive is dated {_format_skew(latest - now_ms)} ahead of the operator's clock. {_REMEDY}"
+    if is_writer_behind:
+        return (
+            f"the writer dates new commits {_format_skew(now_ms - head.time_ms)} behind the operator's clock. Correct"
+            " the clock of the writer's or the operator's node, whichever is wrong"
+        )
+    return head.stuck.get(WRITER_CLOCK)
+
+
+def describe_writer_behind(skew_ms: int) -> str:
+    """The writer's own sentence while it doesn't use its node's clock."""
+    return (
+        f"the writer's clock is {_format_skew(skew_ms)} behind the archive's last commit, so the writer counts on from"
+        f" that commit's time. {_REMEDY}"
+    )
+
+
+def _format_skew(skew_ms: int) -> str:
+    """Rounded, so that a condition isn't written again each time."""
+    minutes = round(skew_ms / 60_000)
+    if minutes < 120:
+        return format_count(minutes, "minute")
+    return format_count(round(minutes / 60), "hour") if minutes < 2880 else format_count(round(minutes / 1440), "day")

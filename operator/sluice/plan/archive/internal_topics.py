@@ -1,0 +1,25 @@
+"""Topics that belong to one Kafka's own operation, and so are neither archived nor restored."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sluice.manifests.names import PROBE_TOPIC
+
+INTERNAL_TOPICS: Final = frozenset(
+    {
+        "__consumer_offsets",
+        "__transaction_state",
+        "__share_group_state",
+        "__cluster_metadata",
+        "__remote_log_metadata",
+        "__amazon_msk_canary",
+        "__amazon_msk_canary_state",
+        "__CruiseControlMetrics",
+        PROBE_TOPIC,
+    }
+)
+"""Brokers or their monitors write these in every cluster. Kafka marks only the first three as internal.
+
+Other names that begin with two underscores can have users' data, such as the offsets of MSK Connect.
+"""
