@@ -164,6 +164,9 @@ class RestoreActions:
             return RestoreReport(status, wait.is_blocked)
         known.had_room_at = now
         delay = await self._workers.keep_running(current, record, spec.archive.name, positions)
+        if (lacking := consent.ask_for_damage(spec, positions)) is not None:
+            lacking = lacking._replace(message="; ".join(filter(None, [lacking.message, delay])))
+            return reports.report_missing_consent(record.status, plan, positions, known.samples, lacking)
         return RestoreReport(reports.report_progress(record.status, plan, positions, known.samples, delay))
 
     async def _end(self, current: RestorePass, *, is_abandoned: bool) -> RestoreState | RestoreReport:
@@ -178,8 +181,7 @@ class RestoreActions:
                 raise block_restore(f"somebody deleted {join_some(gone)} during the restore")
             await require_no_other_writer(current, existing, positions)
             if (lacking := consent.ask_for_further_holes(current.restore_from, record.plan, positions)) is not None:
-                status = reports.report_progress(record.status, record.plan, positions, (), lacking.message)
-                return RestoreReport(status.model_copy(update={"missing": lacking.entries}), is_blocked=True)
+                return reports.report_missing_consent(record.status, record.plan, positions, (), lacking)
         warnings = await finish_restore(current, record, existing, positions)
         now = self._context.clock()
         result = reports.report_result(record.status, record.plan, positions, warnings, now, is_abandoned=is_abandoned)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sluice.archive.catalog import Catalog, PartitionExtent
+from sluice.archive.catalog import Catalog
 from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.points import assess_topic
 from sluice.engine.restore.step import JOURNAL
-from sluice.plan.archive.commits import GapCause, TopicAtPoint, count_covered
+from sluice.plan.archive.commits import GapCause, TopicAtPoint
 from sluice.plan.restore import consent
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage, choose_topics, list_holes
 from sluice.plan.restore.sizes import ArchivedBytes
@@ -30,18 +31,18 @@ async def _read_topic(catalog: Catalog, topic: TopicAtPoint, commit: int) -> Top
         raise DamagedArchiveError(
             f"the archive ends before its restore point in {topic.name}-{short[0]}: verify it, or choose another point"
         )
+    found = await assess_topic(catalog, commit, topic)
+    # Runs that begin before the range, or that later bases fill it with, are read only in part.
+    whole_runs = {n for n, (start, _) in ranges.items() if extents[n].start >= start and found.last_commit <= commit}
     return TopicCoverage(
-        {n: missing for n, span in ranges.items() if (missing := extents[n].missing(*span))},
-        any(gap.cause is GapCause.COMPACTED for n in ranges for gap in extents[n].gaps),
-        min((extents[n].min_ms for n in ranges if extents[n].min_ms >= 0), default=None),
-        sum(max(0, of.end - (topic.ends[n] if n < len(topic.ends) else 0)) for n, of in latest.items()),
-        {n: _measure_range(extents[n], *span) for n, span in ranges.items()},
+        missing=found.missing,
+        may_lack_tombstones=any(gap.cause is GapCause.COMPACTED for n in ranges for gap in extents[n].gaps),
+        oldest_ms=found.min_ms,
+        later=sum(max(0, of.end - (topic.ends[n] if n < len(topic.ends) else 0)) for n, of in latest.items()),
+        archived={n: ArchivedBytes(size, is_exact=n in whole_runs) for n, size in found.sizes.items()},
+        damaged=found.damaged,
+        is_exact=found.is_exact,
     )
-
-
-def _measure_range(extent: PartitionExtent, start: int, end: int) -> ArchivedBytes:
-    inside, whole = count_covered(extent.covered, start, end), count_covered(extent.covered, 0, extent.end)
-    return ArchivedBytes(extent.size * inside // max(1, whole), is_exact=extent.start >= start)
 
 
 async def find_entry_for_holes(catalog: Catalog, plan: RestorePlan, known: Sequence[str]) -> str:

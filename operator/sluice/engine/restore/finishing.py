@@ -26,6 +26,7 @@ from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restore import marker_acls
+from sluice.plan.restore.consent import warn_of_missing_records
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.restore.progress import (
     Positions,
@@ -82,6 +83,7 @@ async def finish_restore(
     """Make the restored topics, which are the ``existing`` ones, ready for use. Returns the warnings."""
     plan, is_abandoned = record.plan, current.cluster.spec.restore_from is None
     warnings = warn_of_further_gaps(plan, sum(position.counts.expired for position in positions.values()))
+    warnings += warn_of_missing_records(plan, positions)
 
     async def run(what: str, step: Awaitable[list[str] | None]) -> None:
         try:

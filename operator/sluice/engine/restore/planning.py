@@ -27,7 +27,7 @@ from sluice.plan.archive.following import is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
-from sluice.plan.restore.consent import ask_for_holes, list_allowed_objects
+from sluice.plan.restore.consent import ask_for_holes, list_allowed_objects, warn_of_known_damage
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
 from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
 from sluice.plan.restore.reports import describe_sizes
@@ -114,7 +114,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     await find_lifted_settings(current)
     plan = await add_tiered_storage(current, plan)
     room = await check_room(current, plan, existing)
-    status = _describe_plan(plan, room.warnings, facts)
+    status = _describe_plan(plan, [*room.warnings, *warn_of_known_damage(plan, coverage)], facts)
     shown = (cluster.status.restore.missing if cluster.status.restore else None) or ()
     lacking = ask_for_holes(
         spec, plan, await find_entry_for_holes(catalog, plan, [*(spec.allow_missing or ()), *shown])
@@ -189,7 +189,7 @@ def _apply_policies(current: RestorePass, archive: Archive, names: Sequence[str]
 
 
 def _describe_plan(plan: RestorePlan, doubts: Sequence[str], facts: Mapping[str, Any]) -> RestoreStatus:
-    """The status of a plan that can't be approved yet. The ``doubts`` about its room end with the restore."""
+    """The status of a plan that can't be approved yet. The ``doubts`` are warnings that the result drops."""
     return RestoreStatus(
         phase=RestorePhase.PENDING,
         commit=plan.commit,

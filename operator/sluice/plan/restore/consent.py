@@ -10,17 +10,19 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from sluice.api.restore import RestoreFrom
 from sluice.manifests.names import content_hash
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.restore.frozen_plan import ArchiveHole, RestorePlan, describe_holes
+from sluice.plan.restore.frozen_plan import ArchiveHole, RestorePlan, TopicCoverage, describe_holes
 from sluice.plan.restore.progress import Positions
-from sluice.plan.text import describe_partitions, format_count
+from sluice.plan.text import describe_partitions, format_count, join_some, name_items
 
 _HOLES: Final = re.compile(r"offsets/(\d{1,18})/[0-9a-f]+")
+_MOST_LISTED: Final = 200
+"""Damaged objects in the status. Each partition may wait for another one."""
 
 
 class MissingConsent(NamedTuple):
@@ -88,6 +90,64 @@ def ask_for_further_holes(spec: RestoreFrom, plan: RestorePlan, positions: Posit
         f"{format_count(further.total(), 'offset')} of {describe_partitions(sorted(further))} expired in the archive"
         f" during the restore. All other records are restored. To finish without these offsets, {_ask_for([entry])}",
     )
+
+
+def ask_for_damage(spec: RestoreFrom, positions: Positions) -> MissingConsent | None:
+    """The consent that a running restore lacks, for the damaged objects at which workers have stopped; or None."""
+    allowed = frozenset(list_allowed_objects(spec))
+    stopped = {
+        place: damage.name
+        for place, position in positions.items()
+        if (damage := position.damage) and allowed.isdisjoint((damage.name, f"{damage.name.rpartition('/')[0]}/"))
+    }
+    if not stopped:
+        return None
+    names = sorted(set(stopped.values()))
+    return MissingConsent(
+        names[:_MOST_LISTED],
+        f"the archive's {name_items('object', names, 'are')} missing or damaged, so the restore of"
+        f" {describe_partitions(sorted(stopped))} waits. Put {'it' if len(names) == 1 else 'them'} back from a copy of"
+        f" the bucket, or restore all other records: {_ask_for(names)}",
+    )
+
+
+def warn_of_known_damage(plan: RestorePlan, coverage: Mapping[str, TopicCoverage]) -> list[str]:
+    """A warning about the offsets that a verification couldn't read. Their objects may have been put back since."""
+    places = [TopicPartition(t.name, n) for t in plan.topics for n in sorted(coverage[t.source_id].damaged)]
+    if not places:
+        return []
+    return [
+        (
+            f"a verification has found damaged objects with records of {describe_partitions(places)}. Unless you put"
+            " them back, workers will wait there for spec.restoreFrom.allowMissing"
+        )
+    ]
+
+
+def warn_of_missing_records(plan: RestorePlan, positions: Positions) -> list[str]:
+    """Warnings about the offsets that workers have passed over for damage, and about what any loss means."""
+    damaged = {place: one.counts for place, one in sorted(positions.items()) if one.counts.invalid}
+    warnings = []
+    if damaged:
+        offsets = format_count(sum(counts.invalid for counts in damaged.values()), "offset")
+        names = sorted({sample.reason for counts in damaged.values() for sample in counts.samples})
+        firsts = [f"{sample.offset} of {place}" for place, counts in damaged.items() for sample in counts.samples]
+        warnings.append(
+            f"the restore has left out {offsets} of {describe_partitions(list(damaged))} that needed the damaged"
+            f" {name_items('object', names)}. The gaps begin at the former offsets {join_some(firsts)}"
+        )
+    lacking = {place.topic for place, one in positions.items() if one.counts.invalid or one.counts.expired}
+    if names := [topic.name for topic in plan.topics if topic.is_compacted and topic.name in lacking]:
+        warnings.append(
+            f"the compacted {name_items('topic', names, 'lack')} records, so keys may be missing, have an older value,"
+            " or be back after their deletion"
+        )
+    if names := [topic.name for topic in plan.topics if topic.is_journal and topic.name in lacking]:
+        warnings.append(
+            f"Sluice's own {name_items('topic', names, 'lack')} records, so audit entries, revocations and the ledger's"
+            " completed replays may be missing. Check which Users were revoked, and which ReplayJobs would run again"
+        )
+    return warnings
 
 
 def _ask_for(entries: Sequence[str]) -> str:

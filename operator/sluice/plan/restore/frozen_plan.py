@@ -54,6 +54,8 @@ class TopicCoverage:
     """The part of a topic's range that the archive has.
 
     ``missing`` are offsets ``[first, end)`` by partition, and ``later`` counts archived offsets after the range.
+    ``damaged`` are offsets that a verification couldn't read. A compacted topic that gets offsets from a copy of
+    another time than the point's isn't exact.
     """
 
     missing: Mapping[int, Sequence[tuple[int, int]]] = field(default_factory=dict)
@@ -61,6 +63,8 @@ class TopicCoverage:
     oldest_ms: int | None = None
     later: int = 0
     archived: Mapping[int, ArchivedBytes] = field(default_factory=dict)
+    damaged: Mapping[int, Sequence[tuple[int, int]]] = field(default_factory=dict)
+    is_exact: bool = True
 
 
 @dataclass(frozen=True)
@@ -331,6 +335,12 @@ def _warn_of_coverage(
     if holes:
         warnings.append(
             f"the archive lacks the offsets {describe_holes(holes)}: they were never archived, or have expired"
+        )
+    if names := [name for name, of in covered if not of.is_exact]:
+        warnings.append(
+            f"the archive has no exact copy of the compacted {name_items('topic', names)} as of this point: keys that"
+            " changed near or after its time may be missing, have an older value, or be back after their deletion. The"
+            " Archive's status.olderPoints tells how far back points are exact"
         )
     if names := [name for name, of in covered if of.may_lack_tombstones]:
         warnings.append(

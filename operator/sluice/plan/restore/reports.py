@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final, NamedTuple
 
 from sluice.api.restore import MOST_LISTED_TOPICS, RestoredTopicSize, RestorePhase, RestoreStatus
+from sluice.plan.restore.consent import MissingConsent
 from sluice.plan.restore.frozen_plan import CAVEAT, RestorePlan
 from sluice.plan.restore.progress import Positions, count_bytes, count_records, measure_percent
 from sluice.plan.text import format_bytes, format_count
@@ -56,14 +57,20 @@ def add_sample(
 
 
 def _measure_share(plan: RestorePlan, positions: Positions) -> float:
-    """Each topic counts by the bytes that workers read for it, or by its offsets if the plan has no sizes."""
+    """Each topic counts by the bytes that workers read for it, or by its offsets if the plan has no sizes.
+
+    Workers read a compacted topic twice: first for each key's last record, while the position stands still.
+    """
     done = whole = 0.0
     for topic in plan.topics:
         ranges = [one for one in zip(topic.places, topic.starts, topic.ends, strict=True) if one[1] < one[2]]
-        if offsets := sum(end - start for _, start, end in ranges):
-            weight = topic.archived_bytes or offsets
-            done += weight * sum(min(positions[at].offset, end) - start for at, start, end in ranges) / offsets
-            whole += weight
+        offsets = sum(end - start for _, start, end in ranges)
+        for place, start, end in ranges:
+            position, weight = positions[place], topic.archived_bytes / offsets or 1.0
+            scanned = [max(position.note.scanned, position.offset)] if topic.is_compacted else []
+            for reached in (*scanned, position.offset):
+                done += weight * (min(reached, end) - start)
+                whole += weight * (end - start)
     return done / whole if whole else 1.0
 
 
@@ -87,6 +94,18 @@ def report_progress(
     ]
     message = "; ".join(filter(None, [", ".join(filter(None, parts)), delay]))
     return started.model_copy(update={**counts, "bytes_per_second": speed, "seconds_left": left, "message": message})
+
+
+def report_missing_consent(
+    started: RestoreStatus,
+    plan: RestorePlan,
+    positions: Positions,
+    samples: Sequence[RestoreSample],
+    lacking: MissingConsent,
+) -> RestoreReport:
+    """The report of a running restore that can't end without a consent."""
+    status = report_progress(started, plan, positions, samples, lacking.message)
+    return RestoreReport(status.model_copy(update={"missing": lacking.entries}), is_blocked=True)
 
 
 def report_interruption(before: RestoreStatus, message: str) -> RestoreStatus:

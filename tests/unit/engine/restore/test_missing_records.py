@@ -190,3 +190,16 @@ async def test_objects_that_somebody_has_added_need_a_consent_that_names_them(wo
     restore = await advance(world)
     assert (restore["phase"], list_values(world)[1][-1]) == ("Completed", b"c 2")
     assert all(any(name in warning for warning in restore["warnings"]) for name in names)
+
+
+@story
+async def test_the_result_tells_what_a_hole_means_for_a_compacted_topic(world):
+    world.kafka.create_topic("state", 1, {"cleanup.policy": "compact"})
+    world.kafka.produce("state", 0, (b"ann", b"1"))
+    await archive_kafka(world)
+    await expire(world, await archive_more(world, b"c 2"))
+    await lose_everything(world)
+    restore = await advance(world, 2)
+    assert "no exact copy of the compacted topic state as of this point" in restore["warnings"][1]
+    allow(world, *restore["missing"])
+    assert "the compacted topic state lacks records, so keys may be" in (await advance(world))["warnings"][-1]
