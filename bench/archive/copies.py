@@ -70,7 +70,7 @@ class CopyContest:
                 self._note("archive", await archive.await_records(writer, self.records))
             async with self._make_target("restore") as target:
                 targets = {self.source.id: target}
-                restore = await BenchRestore.plan(self.servers, archive.repository, archive.commits[-1], targets)
+                restore = await BenchRestore.plan(self.servers, archive, archive.commits[-1], targets)
                 self._note("restore", await restore.measure())
 
     async def run_replay(self) -> None:

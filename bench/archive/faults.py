@@ -50,7 +50,6 @@ from tests.support.processes import free_port
 
 _PARTITIONS: Final = (3, 2)
 _COMMIT_SECONDS: Final = 0.2
-_GRANT_MS: Final = 60_000
 _LIMITS: Final = WorkerLimits(transaction_ms=150)
 
 
@@ -167,15 +166,10 @@ class FaultMaker:
         self,
         workers: TroubledWorkers,
         left: list[ArchiveFault],
-        renew_grant: Callable[[], Awaitable[None]] | None = None,
     ) -> Counter[ArchiveFault]:
         """Make faults and take them from ``left``, until there are none, or the workers are done."""
         made: Counter[ArchiveFault] = Counter()
-        granted_ms = read_clock_ms()
         while left and await workers.await_progress():
-            if renew_grant is not None and read_clock_ms() - granted_ms > _GRANT_MS:
-                granted_ms = read_clock_ms()
-                await renew_grant()
             await asyncio.sleep(self.chance.uniform(0, _COMMIT_SECONDS))
             if await self._make_fault(left[-1], workers):
                 made[left.pop()] += 1
@@ -272,9 +266,9 @@ class FaultyCampaign:
         points = [commit for commit in archive.commits if commit.point]
         result.compared.update(points=len(points), transactions=traffic.commits, aborts=traffic.aborts)
         left = self._shuffle_faults()
-        await self._restore(repository, points[-1], left, source, traffic, is_newest=True)
+        await self._restore(archive, points[-1], left, source, traffic, is_newest=True)
         while left:
-            await self._restore(repository, chance.choice(points[len(points) // 2 :]), left, source, traffic)
+            await self._restore(archive, chance.choice(points[len(points) // 2 :]), left, source, traffic)
 
     def _shuffle_faults(self) -> list[ArchiveFault]:
         faults = list(Counter(self.mix).elements())
@@ -302,7 +296,7 @@ class FaultyCampaign:
 
     async def _restore(
         self,
-        repository: ArchiveRepository,
+        archive: BenchArchive,
         commit: ArchiveCommit,
         faults: list[ArchiveFault],
         source: CommittedReads,
@@ -316,11 +310,10 @@ class FaultyCampaign:
         rates = Rates(records=max(1, sum(map(len, source.values())) / self.restore_seconds))
         async with servers.make_topics(*(len(topic.ends) for topic in point.topics)) as new, servers.connect() as admin:
             targets = {topic.topic_id: target for topic, target in zip(point.topics, new, strict=True)}
-            restore = await BenchRestore.plan(servers, repository, commit, targets, _LIMITS, rates)
-            await restore.grant()
+            restore = await BenchRestore.plan(servers, archive, commit, targets, _LIMITS, rates)
             progress = partial(_read_restored, admin, restore)
             with TroubledWorkers(restore.start_worker, progress, result.violations, loads_ahead=True) as workers:
-                result.while_restoring += await self.maker.make_faults(workers, faults, restore.grant)
+                result.while_restoring += await self.maker.make_faults(workers, faults)
                 replace_file(restore.folder / "pace.json", Rates().to_json().encode())
                 await workers.keep_running_until(lambda _: False)
             await until(partial(_has_ended_transactions, admin, restore))

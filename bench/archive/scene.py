@@ -19,10 +19,11 @@ from bench.archive.programs import PATIENCE_SECONDS, POLL_SECONDS, SLUICE, Measu
 from bench.common import JVM, until
 from bench.replay.inputs import MAX_BATCH
 from bench.replay.listener import Listener, encrypted
+from sluice.archive.access import ArchiveAccess
 from sluice.archive.chain import commit_name
-from sluice.archive.grants import WantedRanges, build_grant
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import DAY_MS, BucketAddress, open_store, read_clock_ms
+from sluice.engine.restore.copying import RESTORE_LIMITS
 from sluice.journal.positions import commit_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.archive.amendments import NewTimeline
@@ -34,8 +35,8 @@ from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.assignment import ArchiveReading, Assignment, Slice, TopicRoute, WorkerLimits
 from sluice.worker.errors import ExitCode
 from sluice.worker.pace.rate import Rates
+from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
 from tests.simulation.bucket import make_root_key
-from tests.support.filled_archive import replace_file
 from tests.support.kafka import KafkaCluster, start_cluster
 from tests.support.object_store import S3Access, start_s3
 
@@ -47,6 +48,8 @@ _BROKER: Final = {
     "num.io.threads": "8",
 }
 _KEEP_SECONDS: Final = 400 * 86_400
+ROOT_KEY: Final = "01" * 32
+"""The key of `make_root_key`, as a Secret has it."""
 
 
 @dataclass(frozen=True)
@@ -133,10 +136,13 @@ def start_servers() -> Iterator[ArchiveServers]:
 
 
 class BenchArchive:
-    """An archive with the files of its writer. ``commits`` are those that `read_new_commits` has found."""
+    """An archive with the files of its writer. ``commits`` are those that `read_new_commits` has found.
 
-    def __init__(self, repository: ArchiveRepository, folder: Path) -> None:
-        self.repository, self.folder = repository, folder
+    ``address`` is the bucket as workers reach it.
+    """
+
+    def __init__(self, repository: ArchiveRepository, folder: Path, address: BucketAddress) -> None:
+        self.repository, self.folder, self.address = repository, folder, address
         self.commits: list[ArchiveCommit] = []
 
     @classmethod
@@ -172,7 +178,7 @@ class BenchArchive:
         folder = servers.make_pod_folder(address)
         (folder / "plan.json").write_text(assignment.to_json())
         (folder / "topics").write_bytes(WriterTopics.update(None, names, names, keys, index_keys).to_bytes())
-        return cls(repository, folder)
+        return cls(repository, folder, address)
 
     def start_writer(self) -> MeasuredProgram:
         """Start ``sluice archive-worker``."""
@@ -208,7 +214,6 @@ class BenchArchive:
 class BenchRestore:
     """The restore of a commit's point by one worker, as the operator assigns it. Positions name the new topics."""
 
-    repository: ArchiveRepository
     commit: int
     assignment: Assignment
     folder: Path
@@ -217,7 +222,7 @@ class BenchRestore:
     async def plan(
         cls,
         servers: ArchiveServers,
-        repository: ArchiveRepository,
+        archive: BenchArchive,
         commit: ArchiveCommit,
         targets: Mapping[str, TopicDescription],
         limits: WorkerLimits | None = None,
@@ -237,12 +242,16 @@ class BenchRestore:
         name, access = f"restore-{uuid.uuid4().hex[:8]}", servers.tls.access
         assignment = Assignment(
             *(name, access, access, name, name, tuple(routes), tuple(slices)),
-            limits=limits or WorkerLimits(),
+            limits=limits or RESTORE_LIMITS,
             skip_expired=True,
-            archive=ArchiveReading(repository.identity.archive_id),
+            archive=ArchiveReading(archive.repository.identity.archive_id, commits=(commit.number,) * len(routes)),
             bookmarks=tuple(bookmarks),
         )
-        restore = cls(repository, commit.number, assignment, write_replay_files(servers, assignment, rates))
+        restore = cls(commit.number, assignment, write_replay_files(servers, assignment, rates))
+        files = ArchiveAccess(archive.address, keys={"key": ROOT_KEY.encode()}, confirmed=make_root_key().name)
+        (restore.folder / "archive").mkdir()
+        (restore.folder / "archive" / ACCESS_FILE).write_text(files.to_json())
+        (restore.folder / "archive" / OPTIONS_FILE).write_text(RestoreOptions().to_json())
         async with servers.connect() as admin:
             await commit_positions(admin, name, {place: one.start for place, one in restore.slices.items()})
         return restore
@@ -253,25 +262,13 @@ class BenchRestore:
         routes = self.assignment.routes
         return {TopicPartition(routes[one.topic].target, one.partition): one for one in self.assignment.slices}
 
-    async def grant(self) -> None:
-        """Write a grant for all of it, with new URLs."""
-        routes, slices = self.assignment.routes, self.assignment.slices
-        ranges = {PartitionId(routes[one.topic].source_id, one.partition): (one.start, one.end) for one in slices}
-        await self.repository.catalog.refresh()
-        wanted = WantedRanges(ranges, as_of=self.commit, newest_copy=True, whole=True)
-        replace_file(self.folder / "grant", (await build_grant(self.repository, wanted)).to_bytes())
-
     def start_worker(self) -> MeasuredProgram:
-        """Start ``sluice replay-worker`` with the grant."""
-        return start_replay_worker(self.folder, grant="grant")
+        """Start ``sluice replay-worker`` with the root key."""
+        return start_replay_worker(self.folder, archive="archive")
 
     async def measure(self) -> ProgramCost:
-        """Run it to its end. Its time includes the making of the grant."""
-        await self.repository.store.sign(commit_name(1), None, 1)  # an operator makes its signing client only once
-        started = time.monotonic()
-        await self.grant()
+        """Run it to its end."""
         with self.start_worker() as worker:
-            worker.started = started
             return await worker.finish()
 
 

@@ -25,11 +25,13 @@ from unittest.mock import patch
 
 from sluice.kafka.record_errors import ReplayError
 from sluice.worker import lifecycle, process
+from sluice.worker.archiver import maintenance
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.maintenance import run_mounted_task
 from sluice.worker.archiver.process import ArchiveWriter, open_bucket
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import ExitCode, find_exit_code
+from sluice.worker.restore.mounted_archive import MountedArchive
 from tests.simulation.obstacles import QUOTA, build_pending_status, tell_creation
 
 _INDEX = "batch.kubernetes.io/job-completion-index"
@@ -321,8 +323,9 @@ class JobController:
             container.worker = ArchiveWriter(assignment, find("--credentials"), find("--topics"), connect)
         else:
             assignment, files = Assignment.read(find("--plan"), digest), (find("--pace"), find("--grant"))
+            restored = MountedArchive(find("--archive"), maintenance.open_store) if "--archive" in options else None
             container.worker = process.Worker(
-                assignment, find("--credentials"), container.index, *files, self.signed_reader
+                assignment, find("--credentials"), container.index, *files, self.signed_reader, restored
             )
         counts = await container.worker.run()
         return (ExitCode.STOPPED if counts is None else ExitCode.DONE), {"error": ""}

@@ -240,7 +240,7 @@ class ArchiveSpec(Model):
         description="Consent to go on with an archive that has so far followed the Kafka with this cluster id. That Kafka's writer stops.",
     )
     template: WorkerPodTemplate | None = Field(
-        default=None, description="Additions to the pods of the writer and of maintenance."
+        default=None, description="Additions to the pods of the writer, of maintenance, and of a restore's workers."
     )
 
 

@@ -1,4 +1,4 @@
-"""Grants: all that the workers of a replay or a restore get of an archive, for the next part of their ranges."""
+"""Grants: all that the workers of a replay get of an archive, for the next part of their ranges."""
 
 from __future__ import annotations
 
@@ -45,13 +45,11 @@ class GrantTooLargeError(ArchiveError):
 class WantedRanges:
     """The offsets ``[start, end)`` that workers have left to read, from their committed positions on.
 
-    ``as_of`` and ``newest_copy`` are as in `Catalog.chunks`. ``whole``: the workers scan their ranges before they copy,
-    as for ``latestPerKey``, so that one grant has to hold all.
+    ``whole``: the workers scan their ranges before they copy, as for ``latestPerKey``, so that one grant has to hold
+    all.
     """
 
     ranges: Mapping[PartitionId, tuple[int, int]]
-    as_of: int | None = None
-    newest_copy: bool = False
     whole: bool = False
 
 
@@ -171,7 +169,7 @@ async def find_archived_ends(repository: ArchiveRepository, wanted: WantedRanges
     """The offset up to which each wanted partition is archived, or known to be lost."""
     ends = {}
     for topic_id in {place.topic_id for place in wanted.ranges}:
-        for number, extent in (await repository.catalog.extents(topic_id, as_of=wanted.as_of)).items():
+        for number, extent in (await repository.catalog.extents(topic_id)).items():
             ends[PartitionId(topic_id, number)] = extent.end
     return ends
 
@@ -259,7 +257,7 @@ async def _list_chunks(
     while left:
         passed_over = 0
         asked = {place: (start, _NO_END) for place, (start, _) in left.items()}
-        found = repository.catalog.chunks(asked, as_of=wanted.as_of, newest_copy=wanted.newest_copy)
+        found = repository.catalog.chunks(asked)
         async with aclosing(found) as chunks:
             async for chunk in chunks:
                 if chunk.place not in left:

@@ -377,7 +377,7 @@ class Keyrings:
         raise self._report_damage(name, "is damaged")
 
     def _report_damage(self, name: str, state: str) -> DamagedArchiveError:
-        return DamagedArchiveError(f"{name} in {self._store.url} {state}. Put it back from a copy of the bucket")
+        return DamagedArchiveError(f"{name} in {self._store.url} {state}. Put it back from a copy of the bucket", name)
 
 
 def _name(folder: str, number: int) -> str:

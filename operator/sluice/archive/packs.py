@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import mmap
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -86,19 +86,33 @@ class PackBuilder:
         return [chunk._replace(pack=pack) for chunk in self._chunks]
 
 
+class PackOpener:
+    """Decrypts chunks of one pack, and derives the pack's key from each of ``keys`` only once."""
+
+    def __init__(self, archive_id: str, pack: Pack, keys: Mapping[KeyId, bytes]) -> None:
+        self._archive_id, self._pack, self._keys = archive_id, pack, keys
+        self._ciphers: dict[KeyId, AESGCM] = {}
+
+    def open(self, chunk: Chunk, sealed: bytes | bytearray | memoryview) -> bytearray:
+        """A chunk's batches. ``sealed`` is its part of the pack. Raises `DamagedArchiveError`."""
+        if len(sealed) == chunk.size >= TAG_BYTES:
+            if (cipher := self._ciphers.get(chunk.key)) is None:
+                cipher = self._ciphers[chunk.key] = AESGCM(derive_key(self._keys[chunk.key], self._pack.salt, b"pack"))
+            plain = bytearray(chunk.size - TAG_BYTES)
+            try:
+                cipher.decrypt_into(_nonce(chunk), sealed, _label(self._archive_id, chunk), plain)
+                return plain
+            except InvalidTag:
+                pass  # the same error as for a wrong size
+        name = self._pack.name
+        raise DamagedArchiveError(
+            f"the object {name} was changed where it has {describe_chunk(chunk)}; {RESTORE_OBJECT}", name
+        )
+
+
 def open_chunk(archive_id: str, chunk: Chunk, key: bytes, sealed: bytes | bytearray | memoryview) -> memoryview:
     """A chunk's batches, writable. ``key`` is that of ``chunk.key``; ``sealed`` is its part of the pack."""
-    if len(sealed) == chunk.size >= TAG_BYTES:
-        plain = memoryview(bytearray(chunk.size - TAG_BYTES))
-        cipher = AESGCM(derive_key(key, chunk.pack.salt, b"pack"))
-        try:
-            cipher.decrypt_into(_nonce(chunk), sealed, _label(archive_id, chunk), plain)
-            return plain
-        except InvalidTag:
-            pass  # the same error as for a wrong size
-    raise DamagedArchiveError(
-        f"the object {chunk.pack.name} was changed where it has {describe_chunk(chunk)}; {RESTORE_OBJECT}"
-    )
+    return memoryview(PackOpener(archive_id, chunk.pack, {chunk.key: key}).open(chunk, sealed))
 
 
 def describe_chunk(chunk: Chunk) -> str:

@@ -26,11 +26,12 @@ def replay_worker(
     ] = None,
     plan_sha256: Annotated[str | None, typer.Option(help="SHA-256 that the plan must have.")] = None,
     grant: Annotated[Path | None, typer.Option(help="File with access to an archive, renewed while it runs.")] = None,
+    archive: Annotated[Path | None, typer.Option(help="Folder with a restore's bucket and root key.")] = None,
 ) -> None:
-    """Run one worker of a replay, to the end of its shard."""
+    """Run one worker of a replay or a restore, to the end of its shard."""
     from sluice.worker.process import main
 
-    raise typer.Exit(main(plan, credentials, shard, pace, plan_sha256, grant))
+    raise typer.Exit(main(plan, credentials, shard, pace, plan_sha256, grant, archive))
 
 
 def archive_worker(

@@ -1,9 +1,10 @@
-"""The Secret with the grant of workers that read an archive."""
+"""The Secrets of workers that read an archive: a replay's has a grant, and a restore's the root key."""
 
 from __future__ import annotations
 
 from base64 import b64encode
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 from sluice.api.base import GROUP
 from sluice.manifests.metadata import Body, secret
@@ -12,8 +13,10 @@ from sluice.manifests.workers import WORKER_CONTAINER, WorkerObjects
 
 GRANT_FILE: Final = "grant"
 _GRANT_FOLDER: Final = "/grant"
+_ARCHIVE_FOLDER: Final = "/archive"
+_ARCHIVE_OPTION: Final = "--archive"
 ARCHIVE_ID: Final = f"{GROUP}/granted-archive"
-"""Label of the Secret."""
+"""Label of the Secret, by which an Erasure finds the workers."""
 AMENDMENTS: Final = f"{GROUP}/amendments"
 """Annotation of the Secret: the number of the archive's amendments that the grant applies."""
 RESTARTED_FOR: Final = f"{GROUP}/restarted-for-amendments"
@@ -32,10 +35,34 @@ def grant_secret(objects: WorkerObjects, archive_id: str, amendments: int, grant
     return secret(meta, {}) | {"data": {GRANT_FILE: b64encode(grant).decode()}}
 
 
+def archive_access_secret(objects: WorkerObjects, archive_id: str, files: Mapping[str, str]) -> Body:
+    """The Secret with which a restore's workers open the archive, which is updated in place."""
+    meta = objects.meta(objects.archive_access)
+    meta["labels"] = {**meta["labels"], ARCHIVE_ID: archive_id}
+    meta["annotations"] = {WORKER_JOB: objects.job}
+    return secret(meta, files)
+
+
 def mount_grant(job: Body, objects: WorkerObjects) -> None:
-    """Give the workers of a Kubernetes Job their grant. Only an optional volume loses a deleted Secret's file."""
-    volume = {"name": "grant", "secret": {"secretName": objects.grant, "defaultMode": 0o440, "optional": True}}
-    job["spec"]["template"]["spec"]["volumes"].append(volume)
+    """Give the workers of a Kubernetes Job their grant."""
+    _mount_secret(job, objects.grant, _GRANT_FOLDER, ["--grant", f"{_GRANT_FOLDER}/{GRANT_FILE}"])
+
+
+def mount_archive_access(job: Body, objects: WorkerObjects) -> None:
+    """Give the workers of a Kubernetes Job the root key and the bucket's credentials."""
+    _mount_secret(job, objects.archive_access, _ARCHIVE_FOLDER, [_ARCHIVE_OPTION, _ARCHIVE_FOLDER])
+
+
+def has_archive_access(job: Mapping[str, Any]) -> bool:
+    """Whether the workers of a Kubernetes Job open the archive themselves."""
+    return _ARCHIVE_OPTION in (container_of(job, WORKER_CONTAINER).get("command") or ())
+
+
+def _mount_secret(job: Body, name: str, folder: str, option: list[str]) -> None:
+    """Only an optional volume loses the files of a deleted Secret."""
+    volume = folder.lstrip("/")
+    source = {"secretName": name, "defaultMode": 0o440, "optional": True}
+    job["spec"]["template"]["spec"]["volumes"].append({"name": volume, "secret": source})
     worker = container_of(job, WORKER_CONTAINER)
-    worker["volumeMounts"].append({"name": "grant", "mountPath": _GRANT_FOLDER, "readOnly": True})
-    worker["command"].extend(["--grant", f"{_GRANT_FOLDER}/{GRANT_FILE}"])
+    worker["volumeMounts"].append({"name": volume, "mountPath": folder, "readOnly": True})
+    worker["command"].extend(option)

@@ -91,8 +91,13 @@ class WorkerObjects:
 
     @property
     def grant(self) -> str:
-        """Name of the Secret with the workers' access to an archive."""
+        """Name of the Secret with the access to an archive, for the workers of a replay."""
         return f"{self.secret}-grant"
+
+    @property
+    def archive_access(self) -> str:
+        """Name of the Secret with the root key and the bucket's credentials, for the workers of a restore."""
+        return f"{self.secret}-archive"
 
     @property
     def pace(self) -> str:

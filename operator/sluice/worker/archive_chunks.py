@@ -13,7 +13,7 @@ from typing import Final
 from sluice.archive.erased_keys import remove_erased
 from sluice.archive.errors import ArchiveError, BucketUnreachableError, DamagedArchiveError
 from sluice.archive.grants import ArchiveGrant
-from sluice.archive.packs import describe_chunk, open_chunk
+from sluice.archive.packs import PackOpener, describe_chunk
 from sluice.archive.store import SignedReader, open_signed_reader
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.worker.errors import ArchiveOutageError, RangeLostError
@@ -169,12 +169,12 @@ class ChunkLoader:
             for chunk in chunks:
                 self._keep(chunk, _explain_failure(chunk, error))
             return
+        opener = PackOpener(grant.archive_id, pack, grant.keys)
         for chunk in chunks:
             erased = [key for key in grant.erased if key.ends.get(chunk.place, 0) > chunk.first]
             try:
                 part = sealed[chunk.at - begin : chunk.at - begin + chunk.size]
-                data = open_chunk(grant.archive_id, chunk, grant.keys[chunk.key], part)
-                self._keep(chunk, remove_erased(data, chunk.place, erased))
+                self._keep(chunk, remove_erased(memoryview(opener.open(chunk, part)), chunk.place, erased))
             except Exception as error:  # noqa: BLE001 - `take` raises it
                 self._keep(chunk, _explain_failure(chunk, error))
             if erased:  # each record is looked at

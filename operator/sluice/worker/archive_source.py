@@ -1,10 +1,9 @@
-"""An archive as a worker's `BatchSource`, and the passage from it into the live log."""
+"""An archive as the `BatchSource` of a replay's worker, and the passage from it into the live log."""
 
 from __future__ import annotations
 
 import asyncio
 import math
-import struct
 import sys
 import time
 from bisect import bisect_right
@@ -16,21 +15,20 @@ from typing import Final
 from sluice.archive.erased_keys import cut_batches
 from sluice.archive.grants import ArchiveGrant, GrantWindow
 from sluice.kafka.record_errors import DoubtError
-from sluice.kafka.records.batch import FRAME_BYTES, make_empty_batch
+from sluice.kafka.records.batch import FRAME, make_empty_batch
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.archive_chunks import ChunkLoader, PackReader
 from sluice.worker.assignment import ArchiveReading
-from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, WantedBatches
+from sluice.worker.chunk_batches import find_batches
+from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, SourceAnswer, WantedBatches
 
 _REREAD_SECONDS: Final = 0.25
-_OFFSETS: Final = struct.Struct(">qi11xi")
-"""A batch's base offset, length and last offset delta."""
 _OPERATOR: Final = "Sluice's operator renews it: check that the operator runs, and the Archive's status"
 _GAP: Final = "aren't in the archive: they have expired there, or were never archived"
 _GONE: Final = "were deleted with their topic before they were archived"
 
-_Answer = tuple[TopicPartition, FetchedBatches | MissingOffsets]
+_Answer = tuple[TopicPartition, SourceAnswer]
 
 
 class ArchiveSource:
@@ -154,8 +152,8 @@ class ArchiveSource:
                 break
             if (data := self._loader.take(chunk, raises=not records)) is None:
                 break
-            begin, end, following = _find_batches(data, offset, chunk.end, size - len(records))
-            if records and end > begin and _OFFSETS.unpack_from(data, begin)[0] < offset:
+            begin, end, following = find_batches(data, offset, chunk.end, size - len(records))
+            if records and end > begin and FRAME.unpack_from(data, begin)[0] < offset:
                 break  # it has records that came already, and only a read's first batch may have such
             if following is not None and following > chunk.end:  # another chunk counts from there on
                 records, following = records + cut_batches(data[begin:end], chunk.end), chunk.end
@@ -192,25 +190,3 @@ class ArchiveSource:
 
 def _find_chunks_from(window: GrantWindow, offset: int) -> Sequence[Chunk]:
     return window.chunks[bisect_right(window.chunks, offset, key=lambda chunk: chunk.end) :]
-
-
-def _find_batches(data: memoryview, offset: int, end: int, size: int) -> tuple[int, int, int | None]:
-    """The bounds in ``data`` of about ``size`` bytes of the batches with offsets ``[offset, end)``.
-
-    Also returns the offset after them; None if no more follow, though they end before ``end``. A small rest is taken
-    along, since it might have to be loaded again.
-    """
-    begin = at = 0
-    length, reached = len(data), offset
-    while at < length:
-        base, batch_bytes, last_delta = _OFFSETS.unpack_from(data, at)
-        if base >= end:
-            break
-        if at - begin >= size and length - at > size:
-            return begin, at, reached
-        at += FRAME_BYTES + batch_bytes
-        if base + last_delta < offset:
-            begin = at
-        else:
-            reached = base + last_delta + 1
-    return begin, at, reached if reached >= end else None

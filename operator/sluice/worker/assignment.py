@@ -117,10 +117,14 @@ class Slice:
 
 @dataclass(frozen=True, slots=True)
 class ArchiveReading:
-    """The archive that workers read first. They go on in the source cluster only for the topic ids in ``live``."""
+    """The archive that workers read first. They go on in the source cluster only for the topic ids in ``live``.
+
+    A restore has ``commits``: for each route, the commit whose restore point is read. A replay reads by its grant.
+    """
 
     archive_id: str
     live: tuple[str, ...] = ()
+    commits: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -222,6 +226,8 @@ class Assignment:
             for optional in ("partitioner", "by_key", "restored_ms"):
                 if not way[optional]:
                     del way[optional]
+        if self.archive is not None and not self.archive.commits:
+            del value["archive"]["commits"]
         for optional in _OPTIONAL:
             if not value[optional]:
                 del value[optional]
@@ -286,7 +292,9 @@ def _access(value: Mapping[str, Any]) -> KafkaAccess:
 
 
 def _archive(value: Mapping[str, Any] | None) -> ArchiveReading | None:
-    return None if value is None else ArchiveReading(value["archive_id"], tuple(value["live"]))
+    if value is None:
+        return None
+    return ArchiveReading(value["archive_id"], tuple(value["live"]), tuple(value.get("commits", ())))
 
 
 def _partitioning(value: Mapping[str, Any] | None) -> Partitioning | None:

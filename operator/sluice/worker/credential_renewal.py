@@ -42,10 +42,12 @@ def _read(folder: Path) -> dict[str, str]:
     return files
 
 
-async def await_renewal(read: Callable[[], tuple[ConnectionSettings, ...]]) -> None:
+async def await_renewal(
+    read: Callable[[], tuple[ConnectionSettings, ...]], has_other_news: Callable[[], bool] = lambda: False
+) -> None:
     """Poll ``read`` until it returns other settings than at first. Unreadable credentials count as unchanged.
 
-    A new token doesn't count: open connections reauthenticate with it.
+    A new token doesn't count: open connections reauthenticate with it. ``has_other_news`` ends the wait too.
 
     Raises:
         BadPlanError: the credentials can't be read at first.
@@ -58,7 +60,7 @@ async def await_renewal(read: Callable[[], tuple[ConnectionSettings, ...]]) -> N
     while True:
         await asyncio.sleep(_REREAD_SECONDS)
         try:
-            if read_without_tokens() != shown:
+            if read_without_tokens() != shown or has_other_news():
                 return
         except BadPlanError:
             continue

@@ -15,6 +15,7 @@ from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.bookmarks import note_written
 from sluice.plan.replay.position.offset_metadata import Counts, PartitionOwner
+from sluice.plan.replay.position.restore_note import NO_NOTE, RestoreNote
 from sluice.worker.assignment import TopicRoute
 from sluice.worker.pace.original_rhythm import EventClock, Rhythm
 from sluice.worker.selection.fetched_batches import Follow, PartitionSelection
@@ -117,6 +118,9 @@ class PartitionCopy(Outbox):
     """Source offsets that no batch reaches across, and whose places in the target are committed with the position."""
     in_target: tuple[int, ...] = ()
     """These places, as far as the target has acknowledged batches."""
+    note: RestoreNote = NO_NOTE
+    """The source's last note, which is committed with the position. ``reported_note`` is the one that was."""
+    reported_note: RestoreNote = NO_NOTE
 
     @property
     def end(self) -> int:
@@ -225,6 +229,7 @@ class PartitionCopy(Outbox):
             self.owner,
             leader_epoch=epoch,
             bookmarks=self.in_target,
+            note=self.note,
         )
 
 

@@ -49,7 +49,9 @@ if TYPE_CHECKING:
     from sluice.worker.archive_chunks import PackReader
     from sluice.worker.archive_source import ArchiveSource
     from sluice.worker.dead_letter_pointers import PointerScans
+    from sluice.worker.restore.mounted_archive import MountedArchive
     from sluice.worker.seen_keys import SeenKeys
+    from sluice.worker.source import BatchSource
 
 log = logging.getLogger(__name__)
 
@@ -70,16 +72,25 @@ class Worker:
         pace: Path | None = None,
         grant: Path | None = None,
         reader: SignedReader | None = None,
+        restored: MountedArchive | None = None,
     ) -> None:
         """``pace`` is the file with the whole replay's `Rates`, and ``grant`` that with its `ArchiveGrant`.
 
-        ``reader`` replaces HTTP as the way to the archive's packs.
+        ``reader`` replaces HTTP as the way to the archive's packs. A restore reads ``restored``, without a grant.
         """
         if not any(s.shard == shard for s in assignment.slices):
             raise BadPlanError(f"the plan has no shard {shard}")
         self._packs: PackReader | None = None
         self._open_archive: Callable[[KafkaSource], ArchiveSource] | None = None
-        if assignment.archive is not None:
+        self._restored = restored
+        self._open_restored: Callable[[], BatchSource] | None = None
+        if assignment.archive is not None and assignment.archive.commits:
+            if restored is None:
+                raise BadPlanError("the plan is a restore's, so the worker needs --archive")
+            from sluice.worker.restore.source import RestoreSource
+
+            self._open_restored = partial(RestoreSource, assignment, assignment.archive, shard, restored)
+        elif assignment.archive is not None:
             if grant is None:
                 raise BadPlanError("the plan reads an archive, so the worker needs --grant")
             from sluice.worker.archive_chunks import PackReader  # with libraries that other replays do without
@@ -148,7 +159,7 @@ class Worker:
             self._session = session = Session(
                 self._assignment,
                 self._shard,
-                archive or live,
+                archive or live if self._open_restored is None else self._open_restored(),
                 sink,
                 self._rate,
                 self._retries.progress,
@@ -186,7 +197,10 @@ class Worker:
 
     async def _renew(self, session: Session) -> None:
         """Let the session end between two transactions when its credentials are renewed; the old ones go soon."""
-        await await_renewal(lambda: (self._source_settings(), self._target_settings()))
+        restored = self._restored
+        await await_renewal(
+            lambda: (self._source_settings(), self._target_settings()), lambda: bool(restored and restored.has_changed)
+        )
         log.info("the credentials were renewed: the next session uses them")
         session.renew()
 
@@ -198,17 +212,23 @@ def main(
     pace: Path | None = None,
     plan_digest: str | None = None,
     grant: Path | None = None,
+    archive: Path | None = None,
 ) -> int:
     """Run a worker to its end; returns the exit code (``ExitCode``).
 
-    ``plan_digest``: SHA-256 that the plan has to have; None: any plan will do.
+    ``plan_digest``: SHA-256 that the plan has to have; None: any plan will do. ``archive``: a restore's folder.
     """
     logging.basicConfig(level=logging.INFO, stream=sys.stderr, format="%(asctime)s %(levelname)s %(message)s")
     # numpy's linear algebra, which nothing here uses, would start a thread for each core.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     started = time.monotonic()
+    restored = None
+    if archive is not None:
+        from sluice.worker.restore.mounted_archive import MountedArchive  # with libraries that replays do without
+
+        restored = MountedArchive(archive)
     try:
-        worker = Worker(Assignment.read(plan, plan_digest), credentials, shard, pace, grant)
+        worker = Worker(Assignment.read(plan, plan_digest), credentials, shard, pace, grant, restored=restored)
         counts = asyncio.run(run_until_signal(worker, _LATE))
     except ReplayError as error:
         return report_exit(find_exit_code(error), {"result": "failed", "error": str(error)})

@@ -14,6 +14,8 @@ from typing import Final
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.leader_epochs import ReplacedError
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.offset_metadata import InvalidSample
+from sluice.plan.replay.position.restore_note import RestoreNote
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.errors import RangeLostError
 from sluice.worker.pace.rate import RateLimit
@@ -129,6 +131,8 @@ class Feeder:
                 before = partition.fetch_offset
                 if isinstance(part, MissingOffsets):
                     self.queued_bytes += partition.queue_batch(self._step_over(partition, *part))
+                elif isinstance(part, RestoreNote):
+                    partition.note, moved = partition.note.update(part), True
                 else:
                     await self._select(partition, part)
                 moved = moved or partition.fetch_offset > before
@@ -141,6 +145,8 @@ class Feeder:
         before, selection = partition.fetch_offset, partition.selection
         if partition.follow is not None:
             selection = replace(selection, end=await partition.follow(part.records, before, part.aborted))
+        if part.select is not None:
+            selection = replace(selection, select=part.select)
         following = bisect_right(bookmarks := partition.bookmarks, before)
         if following < len(bookmarks) and bookmarks[following] < selection.end:
             selection = replace(selection, end=bookmarks[following])  # the rest is read again
@@ -181,7 +187,7 @@ class Feeder:
                 begun = time.monotonic()
         return True
 
-    def _step_over(self, partition: PartitionCopy, first: int | None, fate: str) -> OutputBatch:
+    def _step_over(self, partition: PartitionCopy, first: int | None, fate: str, damaged_object: str) -> OutputBatch:
         """An empty batch that skips expired offsets up to ``first``. Raises `RangeLostError` if that isn't allowed."""
         lost_from = partition.fetch_offset
         if first is None:
@@ -201,6 +207,9 @@ class Feeder:
                 "delete this ReplayJob and apply it again with spec.source.onExpired: Skip"
             )
         partition.selection.epochs.skip(lost_from)
+        if damaged_object:
+            sample = InvalidSample(lost_from, damaged_object)
+            return OutputBatch(NOTHING, 0, until, invalid=until - lost_from, samples=(sample,))
         return OutputBatch(NOTHING, 0, until, expired=until - lost_from)
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.restore_note import RestoreNote
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.errors import GaveUpError
 from sluice.worker.selection.fetched_batches import Follow, PartitionSelection
@@ -108,7 +109,8 @@ async def _scan_group(
         wanted = [WantedBatches(s.topic_id, s.place, s.position, size, LeaderEpochs()) for s in unread]
         async with aclosing(source.read(wanted[turn:] + wanted[:turn], limits.fetch_bytes)) as parts:
             async for place, part in parts:
-                await scans[place].advance(part)
+                if not isinstance(part, RestoreNote):
+                    await scans[place].advance(part)
         if sum(scan.left for scan in unread) < left:
             moved = time.monotonic()
             watch.moved()

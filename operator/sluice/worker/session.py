@@ -55,10 +55,12 @@ class StatusSchedule:
         self._at = self._clocks_at = time.monotonic()
 
     def due(self, partitions: Sequence[PartitionCopy]) -> bool:
-        """Whether a commit is due to report event times, or a changed reason for a pause."""
+        """Whether a commit is due to report event times, a changed reason for a pause, or a new note."""
         if self._clocks_due() and not all(p.done for p in partitions):
             return True
-        return time.monotonic() - self._at > _STATUS_SECONDS and self._waits_for() != partitions[0].pause
+        if time.monotonic() - self._at <= _STATUS_SECONDS:
+            return False
+        return self._waits_for() != partitions[0].pause or any(p.note != p.reported_note for p in partitions)
 
     def renew(self, partitions: Sequence[PartitionCopy], *, ending: bool) -> Collection[TopicPartition]:
         """Update the status for the next commit, and return the partitions to commit for it. ``ending``: no pause."""
@@ -66,6 +68,10 @@ class StatusSchedule:
         if self._clocks_due() or (ending and self._rate.rhythm is not None):
             sources |= {p.source for p in partitions if not p.done}
             self._clocks_at = time.monotonic()
+        for p in partitions:
+            if p.note != p.reported_note:
+                p.reported_note = p.note
+                sources.add(p.source)
         first = partitions[0]
         before, first.pause = first.pause, "" if ending else self._waits_for()
         if first.pause != before:

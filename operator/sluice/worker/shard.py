@@ -128,6 +128,8 @@ class Shard:
             owner=owner,
             bookmarks=bookmarks,
             in_target=position.bookmarks,
+            note=position.note,
+            reported_note=position.note,
         )
 
     def _dead_letter_outbox(self, source: TopicPartition) -> DeadLetterOutbox | None:

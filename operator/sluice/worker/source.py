@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
-from typing import NamedTuple, Protocol
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sluice.kafka.records.batch import NONE_PIPED, AbortedTransaction
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.records.zero_copy import Pipe
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.restore_note import RestoreNote
+
+if TYPE_CHECKING:
+    from sluice.kafka.records.codec import Ints, Mask
 
 
 class WantedBatches(NamedTuple):
@@ -25,21 +29,29 @@ class FetchedBatches(NamedTuple):
     """Batches in writable memory, of which the last may be cut off, and the aborted transactions among them.
 
     ``piped`` is as in `split_batches`, and empty unless batches go from Kafka to Kafka.
+    With ``select``, only the records count whose offsets it selects.
     """
 
     records: memoryview
     aborted: Sequence[AbortedTransaction]
     piped: Mapping[int, Pipe] = NONE_PIPED
+    select: Callable[[Ints], Mask] | None = None
 
 
 class MissingOffsets(NamedTuple):
     """The wanted offset has expired, and the partition now begins at ``first``. None: it ends before that offset.
 
     ``fate`` says what happened to the offsets, unless Kafka's retention deleted them.
+    ``damaged_object`` is the archive's object that had them, if a restore skips it with consent.
     """
 
     first: int | None
     fate: str = ""
+    damaged_object: str = ""
+
+
+SourceAnswer = FetchedBatches | MissingOffsets | RestoreNote
+"""A note is committed with the partition's position. It counts as progress."""
 
 
 class BatchSource(Protocol):
@@ -59,7 +71,7 @@ class BatchSource(Protocol):
 
     def read(
         self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool = False
-    ) -> AsyncGenerator[tuple[TopicPartition, FetchedBatches | MissingOffsets], None]:
+    ) -> AsyncGenerator[tuple[TopicPartition, SourceAnswer], None]:
         """Yield about ``size`` bytes of one group, at most once for each partition. The caller asks again for the rest.
 
         The first partition with records gets a whole batch, however large. Nothing comes from an open transaction on.

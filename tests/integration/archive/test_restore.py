@@ -62,9 +62,9 @@ async def restore_cluster(
     if "external" not in (world.index.get(world.cluster) or {})["spec"]:  # workers write Sluice's own topics too
         assert ("Deny", "Write") not in {(acl.permission, acl.operation) for acl in await world.admin.describe_acls()}
     workers, name = await pod(world, world.cluster, folder, kafka), (await job_of(world, world.cluster))[0]
-    grant = await world.kube.get("v1", "Secret", world.namespace, f"{name}-grant")
-    assert grant is not None
-    write_secret(folder, grant["data"])
+    access = await world.kube.get("v1", "Secret", world.namespace, f"{name}-archive")
+    assert access is not None
+    write_secret(folder / "archive", access["data"])
     for shard in range(2):
         code, summary = await asyncio.to_thread(workers.run, shard)
         assert code == 0, summary

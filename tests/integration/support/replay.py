@@ -159,10 +159,11 @@ class Replay:
             "-c",
             "import sys; from pathlib import Path; from sluice.worker.process import main;"
             " sys.exit(main(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), Path(sys.argv[2]) / 'pace.json',"
-            " grant=Path(sys.argv[2]) / 'grant'))",
+            " grant=Path(sys.argv[2]) / 'grant', archive=Path(sys.argv[2]) / 'archive' if sys.argv[4:] else None))",
             str(self.folder / "plan.json"),
             str(self.folder),
             str(shard),
+            *(["restore"] if (self.folder / "archive").is_dir() else []),
         ]
         return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 

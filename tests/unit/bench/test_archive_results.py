@@ -50,7 +50,7 @@ def test_a_restore_has_the_records_before_its_point_and_a_group_resumes_at_the_s
     route, access = TopicRoute("old", "", "new", "", "new", 0), KafkaAccess(())
     assignment = Assignment("", access, access, "", "", (route,), (Slice(0, 0, 0, 6, 0),), bookmarks=((0, 1),))
     found = check_restore(
-        BenchRestore(None, 7, assignment, Path()),
+        BenchRestore(7, assignment, Path()),
         {("billing", "old", 0): 1},
         {NEW: CommittedPosition(6, bookmarks=(0, resumes_at, 3))},
         {OLD: make_reads("abcd", 2)},

@@ -324,7 +324,7 @@ spec:
                 description: Consent to go on with an archive that has so far followed the Kafka with this cluster id. That
                   Kafka's writer stops.
               template:
-                description: Additions to the pods of the writer and of maintenance.
+                description: Additions to the pods of the writer, of maintenance, and of a restore's workers.
                 properties:
                   labels:
                     additionalProperties:

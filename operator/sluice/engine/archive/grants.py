@@ -1,4 +1,4 @@
-"""The Secret through which the workers of a replay or a restore read an archive."""
+"""The Secret through which the workers of a replay read an archive, and the stop of all readers for an Erasure."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 _RENEW_AFTER: Final = timedelta(seconds=URL_SECONDS / 3)
 _CHECK_EVERY: Final = timedelta(seconds=10)
-_SYNCS: Final = 2
+SYNCS: Final = 2
 """A kubelet may sync a pod before it has heard of the new Secret, so it is asked once more."""
 
 
@@ -39,7 +39,7 @@ class _StoredGrant:
     version: str
     made: datetime
     checked: datetime
-    syncs: int = _SYNCS
+    syncs: int = SYNCS
 
 
 class GrantKeeper:
@@ -65,7 +65,7 @@ class GrantKeeper:
         if stored is None or await self._is_due(workers, stored, repository, wanted):
             stored = await self._renew(workers, repository, wanted)
         if stored.syncs:
-            await _ask_for_sync(self._context.kube, workers, f"{stored.version}.{stored.syncs}")
+            await ask_for_sync(self._context.kube, workers, f"{stored.version}.{stored.syncs}")
             stored.syncs -= 1
 
     async def _is_due(
@@ -111,7 +111,7 @@ class GrantKeeper:
                 return stored
 
 
-async def _ask_for_sync(kube: Kube, workers: WorkerSet, version: str) -> None:
+async def ask_for_sync(kube: Kube, workers: WorkerSet, version: str) -> None:
     """Change an annotation of the workers' pods, so that their kubelets deliver the Secret at once."""
     namespace, patch = workers.owner.namespace, {"metadata": {"annotations": {GRANT_VERSION: version}}}
     for pod in await list_worker_pods(kube, namespace, workers.objects.job):
@@ -121,7 +121,7 @@ async def _ask_for_sync(kube: Kube, workers: WorkerSet, version: str) -> None:
 
 
 async def withdraw_grants(context: Context, archive_id: str, amendments: int) -> list[str]:
-    """Stop all workers that may have a grant from before the archive had so many ``amendments``.
+    """Stop all workers of replays and restores that may have read before the archive had so many ``amendments``.
 
     Their queues may hold records that they read long ago, so their Jobs are deleted. Their owners start new workers.
     Returns the pods that still run, as ``namespace/name``: call it again until there are none.
@@ -147,7 +147,7 @@ async def _withdraw(context: Context, meta: Mapping[str, Any], amendments: int) 
 
     if is_older(RESTARTED_FOR):
         with suppress(NotFoundError):
-            if is_older(AMENDMENTS):
+            if AMENDMENTS in notes and is_older(AMENDMENTS):  # a restore's workers read the amendments themselves
                 empty = {"metadata": {"resourceVersion": meta["resourceVersion"]}, "data": None}
                 await kube.patch("v1", "Secret", namespace, meta["name"], empty)
             job = await kube.get("batch/v1", "Job", namespace, job_name)

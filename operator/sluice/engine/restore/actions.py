@@ -27,7 +27,7 @@ from sluice.engine.restore.targets import create_targets
 from sluice.engine.runtime.broken_glass import report_broken_glass
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.workers.jobs import delete_worker_job, find_worker_job
+from sluice.engine.workers.jobs import find_worker_job
 from sluice.journal.positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
 from sluice.plan.restore import consent, reports
@@ -157,13 +157,13 @@ class RestoreActions:
         known.samples = reports.add_sample(known.samples, plan, positions, now)
         known.had_room_at = known.had_room_at or now
         if (wait := await check_room_left(current, plan, now - known.had_room_at)) is not None:
-            objects = current.describe_workers(plan).objects
-            if await find_worker_job(self._context.kube, objects) is not None:
-                await delete_worker_job(self._context.kube, objects)
+            if await find_worker_job(self._context.kube, current.describe_workers(plan).objects) is not None:
+                await self._workers.pause(current, plan)
             status = reports.report_progress(record.status, plan, positions, known.samples, wait.message)
             return RestoreReport(status, wait.is_blocked)
         known.had_room_at = now
-        delay = await self._workers.keep_running(current, record, spec.archive.name, positions)
+        skipped = consent.list_allowed_objects(spec)
+        delay = await self._workers.keep_running(current, record, spec.archive.name, positions, skipped)
         if (lacking := consent.ask_for_damage(spec, positions)) is not None:
             lacking = lacking._replace(message="; ".join(filter(None, [lacking.message, delay])))
             return reports.report_missing_consent(record.status, plan, positions, known.samples, lacking)

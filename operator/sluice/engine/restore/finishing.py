@@ -35,6 +35,7 @@ from sluice.plan.restore.progress import (
     move_replay_plan,
     translate_groups,
 )
+from sluice.plan.restore.superseded import warn_of_superseded
 from sluice.plan.restore.targets import warn_of_further_gaps
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import join_some, name_items
@@ -84,6 +85,7 @@ async def finish_restore(
     plan, is_abandoned = record.plan, current.cluster.spec.restore_from is None
     warnings = warn_of_further_gaps(plan, sum(position.counts.expired for position in positions.values()))
     warnings += warn_of_missing_records(plan, positions)
+    warnings += warn_of_superseded(plan, positions)
 
     async def run(what: str, step: Awaitable[list[str] | None]) -> None:
         try:

@@ -58,7 +58,7 @@ class RestorePass:
         side = WorkerCluster(ClusterReference(name=self.cluster.name), names, names)
         has_started = before is not None and before.percent is not None
         return WorkerSet(
-            RESTORE_WORKERS, self.cluster, [side], has_started, None, _BACKOFF_LIMIT, None, reads_archive=True
+            RESTORE_WORKERS, self.cluster, [side], has_started, None, _BACKOFF_LIMIT, None, opens_archive=True
         )
 
     async def find_written(self, topics: Iterable[TopicDescription]) -> set[str]:

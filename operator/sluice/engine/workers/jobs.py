@@ -20,7 +20,7 @@ from sluice.engine.workers.pods import WorkerPods, list_worker_pods
 from sluice.engine.workers.worker_set import WorkerPlan, WorkerSet
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.manifests.grants import mount_grant
+from sluice.manifests.grants import mount_archive_access, mount_grant
 from sluice.manifests.workers import (
     PACE_FILE,
     PLAN_FILE,
@@ -145,6 +145,8 @@ class WorkerJobs:
         )
         if workers.reads_archive:
             mount_grant(wanted, objects)
+        if workers.opens_archive:
+            mount_archive_access(wanted, objects)
         with explain_refusals():
             await self._create_plan(workers, plan)
             await self._context.kube.create_if_absent(wanted)

@@ -81,6 +81,7 @@ class WorkerSet:
         backoff_limit: the number of failures that all workers together may have.
         quota: bytes a second that brokers let them write, by the owner's ``spec.pace``; None: no limit.
         reads_archive: they mount the Secret that a `GrantKeeper` keeps.
+        opens_archive: they mount the Secret with an archive's root key instead. Only a restore's workers may.
     """
 
     kind: WorkerKind
@@ -91,6 +92,7 @@ class WorkerSet:
     backoff_limit: int
     quota: float | None
     reads_archive: bool = False
+    opens_archive: bool = False
 
     @property
     def run_name(self) -> str:

@@ -46,17 +46,6 @@ def count_bytes(plan: RestorePlan, positions: Positions) -> int:
     return sum(position.counts.bytes for at, position in positions.items() if at.topic not in journal)
 
 
-def choose_next_ranges(plan: RestorePlan, positions: Positions) -> tuple[dict[PartitionId, tuple[int, int]], int]:
-    """The ranges that workers read next, and the commit as of which. A journal of a newer commit goes first."""
-    topics = {topic.name: topic for topic in plan.topics}
-    left = {at: (positions[at].offset, end) for at, (_, end) in plan.ranges.items() if positions[at].offset < end}
-    journal = {at: span for at, span in left.items() if topics[at.topic].is_journal}
-    chosen, commit = (
-        (journal, plan.newest_commit) if journal and plan.commit != plan.newest_commit else (left, plan.commit)
-    )
-    return {PartitionId(topics[at.topic].source_id, at.partition): span for at, span in chosen.items()}, commit
-
-
 def translate_groups(
     plan: RestorePlan, positions: Positions, topics: Collection[str]
 ) -> dict[str, dict[TopicPartition, int]]:

@@ -21,7 +21,7 @@ from sluice.worker.selection.routing import Routing
 from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
 
 if TYPE_CHECKING:
-    from sluice.kafka.records.codec import Mask
+    from sluice.kafka.records.codec import Ints, Mask
     from sluice.kafka.records.columns import BatchColumns, RecordColumns
     from sluice.worker.selection.deduplication import Deduplicator
     from sluice.worker.selection.opened_batches import BatchOpener
@@ -110,6 +110,8 @@ class PartitionSelection:
     """By target partition, the codec that its topic stores, if it has one; empty if none has."""
     ceiling: Ceiling | None = None
     """The limits for which batches are split."""
+    select: Callable[[Ints], Mask] | None = None
+    """Selects records by their offsets. The others count as if the partition didn't have them."""
 
     def output_batches(
         self,
@@ -172,7 +174,7 @@ class PartitionSelection:
 
     @property
     def _changes_none(self) -> bool:
-        return self.rules is NO_RULES and self.routing is None
+        return self.rules is NO_RULES and self.routing is None and self.select is None
 
     def groups(
         self, data: memoryview, position: int, aborted: Sequence[AbortedTransaction], without: frozenset[int]
@@ -279,6 +281,7 @@ class PartitionSelection:
             self.grain_ms,
             codecs=self.codecs,
             ceiling=self.ceiling,
+            select=self.select,
         )
 
     @property

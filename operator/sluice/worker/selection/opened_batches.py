@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain
@@ -63,6 +63,7 @@ class BatchOpener:
     expansion: ExpansionFactor = field(default_factory=ExpansionFactor)
     codecs: Sequence[int | None] = ()
     ceiling: Ceiling | None = None
+    select: Callable[[Ints], Mask] | None = None
 
     def output_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
         """Batches to write from ``batches``, after which the position is ``following``.
@@ -211,6 +212,8 @@ class BatchOpener:
             in_range &= columns.timestamps >= self.from_ms
         if self.to_ms is not None:
             in_range &= columns.timestamps < self.to_ms
+        if self.select is not None:
+            in_range &= self.select(columns.offsets)
         return in_range
 
     def _pack(

@@ -29,6 +29,23 @@ def _fold_keys(written):
     return {key: value for key, value in latest.items() if value is not None}
 
 
+def _list_cleanable(commit, place, at_point, config):
+    """The manual: superseded records outside the lag, and old tombstones that no group which has begun still needs."""
+    lag, point_ms = int(config.get("min.compaction.lag.ms", 0)), commit.point.time_ms
+    old = [
+        one for one in at_point if one.record.key is not None and (not lag or one.record.timestamp <= point_ms - lag)
+    ]
+    last = {one.record.key: one for one in old}
+    expired = (point_ms - lag - int(config.get("delete.retention.ms", 86_400_000))) / 1000
+    read = min((of[place] for of in commit.point.groups.values() if of.get(place)), default=math.inf)
+    return [
+        one
+        for one in old
+        if last[one.record.key] is not one
+        or (one.record.value is None and one.record.appended < expired and one.record.offset < read)
+    ]
+
+
 class ArchiveContents(Subject):
     """``points`` has the commits with a restore point, by number, and ``newest`` the last of them.
 
@@ -62,18 +79,22 @@ class ArchiveContents(Subject):
             simulation.violate("in the end the archive is up to date", f"{lack}: {simulation.get_condition(ARCHIVE)}")
         self._read(self._inspect(), cold=True)
 
-    def check_point_copy(self, commit, topic, partition, copied, promise, *, is_exact=True):
-        """Compare a partition at a restore point with the `WrittenRecord` objects that were ``copied`` from it."""
+    def check_point_copy(self, commit, topic, partition, copied, promise, compacted_by=None, *, is_exact=True):
+        """Compare a partition at a restore point with the `WrittenRecord` objects that were ``copied`` from it.
+
+        ``compacted_by`` are the settings of a copy that may lack what Kafka's cleaner could have removed at the point.
+        """
         history, (first, last) = self._history.topics[topic.topic_id], find_span(commit)
         place, erasable = f"{topic.name}-{partition} at commit {commit.number}", self.simulation.expiry.may_be_erased
         at_point = self.list_at_point(commit, topic, partition)
         if strays := [one for one in copied if one not in at_point]:
             self.simulation.violate(promise, f"{place} hadn't {strays[0]}")
+        cleanable = _list_cleanable(commit, (topic.topic_id, partition), at_point, compacted_by) if compacted_by else ()
         for one in at_point:
             was_kept = one.removed > last or (one.cause != "compaction" and one.archived <= last)
             is_due = was_kept and one.lost > last and one.record.appended <= first and not one.is_in_gap
             is_due = is_due and (is_exact or one.cause != "compaction")
-            if is_due and one not in copied and not erasable(history, one):
+            if is_due and one not in copied and one not in cleanable and not erasable(history, one):
                 self.simulation.violate(promise, f"{place} lacks {one}")
         if topic.name == CUSTOMERS and is_exact and not history.has_lost_records:
             wanted, got = (_fold_keys(one for one in of if not erasable(history, one)) for of in (at_point, copied))

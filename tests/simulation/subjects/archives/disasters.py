@@ -241,15 +241,18 @@ class Disasters(Subject):
             target = self._history.find(kafka, topic.name)
             if target is None or len(target.topic.partitions) < len(topic.ends):
                 simulation.violate("a restore creates the topics of its point", topic)
-            if self._find_settings(topic, newest) not in [config for _, config in target.settings]:
+            settings = self._find_settings(topic, newest)
+            compacted_by = settings if "compact" in settings.get(_POLICY, "") else None
+            if settings not in [config for _, config in target.settings]:
                 simulation.violate("a restored topic has its settings", f"{topic}: {target.settings}")
             for partition in range(len(topic.ends)):
                 copies = [one.record for one in target.list_committed(partition) if one.record.appended < ended + 1]
-                copied = match_copies(simulation.contents.list_at_point(commit, topic, partition), copies)
+                at_point = simulation.contents.list_at_point(commit, topic, partition)
+                copied = match_copies(at_point[::-1], copies[::-1])[::-1]  # of two equal records, the later stays
                 if None in copied:
                     simulation.violate(_EXACT, f"{topic.name}-{partition} has {copies[copied.index(None)]}")
                 if "the archive lacks" not in warnings:
-                    simulation.contents.check_point_copy(commit, topic, partition, copied, _EXACT)
+                    simulation.contents.check_point_copy(commit, topic, partition, copied, _EXACT, compacted_by)
                 for copy, one in zip(copies, copied, strict=True):
                     if simulation.expiry.hidden.get(one, math.inf) < copy.appended:
                         simulation.violate("no reader gets an erased key", f"a restore has copied {one}")

@@ -21,6 +21,7 @@ from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.kafka.record_errors import ReplayError
 from sluice.worker import process
 from sluice.worker.assignment import Assignment
+from sluice.worker.restore.mounted_archive import MountedArchive
 from tests.simulation.clock import VirtualLoop, use_virtual_clock
 from tests.simulation.jobs import MountedPath, MountedVolumes
 from tests.simulation.kafka.topics import print_id
@@ -127,26 +128,33 @@ async def lose_everything(world, restore=RESTORE, *, kafka=None, **spec):
     return lost
 
 
-async def run_workers(world):
-    """Let the workers of all Jobs run for some seconds. One that fails makes its Job fail."""
+def make_workers(world):
+    """The workers of the Job, unless that has failed."""
     for job in world.kubernetes.peek_all("Job"):
-        meta = job["metadata"]
-        volumes = MountedVolumes(world.kubernetes, {"metadata": meta, "spec": job["spec"]["template"]["spec"]})
+        volumes = MountedVolumes(
+            world.kubernetes, {"metadata": job["metadata"], "spec": job["spec"]["template"]["spec"]}
+        )
         command = job["spec"]["template"]["spec"]["containers"][0]["command"]
-        plan, credentials, pace, grant = (
+        plan, credentials, pace, archive = (
             MountedPath(volumes, PurePosixPath(command[command.index(name) + 1])) if name in command else None
-            for name in ("--plan", "--credentials", "--pace", "--grant")
+            for name in ("--plan", "--credentials", "--pace", "--archive")
         )
         for shard in () if job.get("status") else range(job["spec"]["completions"]):
-            reader = world.bucket().open_signed_reader()
-            worker = process.Worker(Assignment.read(plan), credentials, shard, pace, grant, reader)
-            stop = asyncio.get_running_loop().call_later(5, worker.stop)
-            try:
-                await worker.run()
-            except ReplayError as error:
-                failed = {"type": "Failed", "status": "True", "message": str(error)}
-                world.kubernetes.merge("Job", meta["namespace"], meta["name"], {"status": {"conditions": [failed]}})
-            stop.cancel()
+            restored = MountedArchive(archive, world.context.archives.open_store)
+            yield process.Worker(Assignment.read(plan), credentials, shard, pace, restored=restored)
+
+
+async def run_workers(world):
+    """Let the workers of all Jobs run for some seconds. One that fails makes the Job fail."""
+    for worker in make_workers(world):
+        stop = asyncio.get_running_loop().call_later(5, worker.stop)
+        try:
+            await worker.run()
+        except ReplayError as error:
+            failed = {"type": "Failed", "status": "True", "message": str(error)}
+            for job in world.find_keys("Job"):
+                world.kubernetes.merge("Job", job.namespace, job.name, {"status": {"conditions": [failed]}})
+        stop.cancel()
     await pass_time(world, 3)
 
 

@@ -274,7 +274,7 @@ async def test_old_records_pass_a_kafka_with_strict_defaults_and_fewer_brokers(w
     world.kafka.create_topic("state", 1, {"cleanup.policy": "compact", "max.message.bytes": "3000000"})
     world.kafka.produce("history", 0, NewRecord(None, b"2013", (), 1_357_000_000_000))
     world.kafka.produce("orders", 2, NewRecord(None, b"2013", (), 1_357_000_000_000))
-    world.kafka.produce("state", 0, NewRecord(b"k", b"x" * 2_000_000), NewRecord(b"k", None))
+    world.kafka.produce("state", 0, NewRecord(b"k", b"x" * 2_000_000), NewRecord(b"gone", None))
     await archive_kafka(world)
     strict = {"log.message.timestamp.type": "LogAppendTime", "log.cleanup.policy": "compact,delete"}
     strict |= {"log.message.timestamp.before.max.ms": 1000, "log.retention.ms": 1000}

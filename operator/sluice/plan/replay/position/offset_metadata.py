@@ -120,9 +120,9 @@ class Counts:
         filtered: records that the selection left out.
         superseded, present: left out since the target has a newer record of the key, or the same record.
         invalid: records whose values failed validation; ``samples`` has some of these and of the unroutable.
+            In a restore: offsets of damaged objects that were skipped with consent; ``samples`` name some objects.
         exhausted, unroutable, unresolvable: dead letters that were replayed too often, have no allowed origin, or
-            point to a deleted record. In a restore, ``unresolvable`` are the offsets of damaged objects that were
-            skipped with consent, and ``samples`` name some of these objects.
+            point to a deleted record.
         expired: offsets, with or without records, that retention deleted before they were copied.
         checksum: the sum of the written batches' CRC-32C, which doesn't depend on their order or their worker.
     """

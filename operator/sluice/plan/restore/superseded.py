@@ -1,0 +1,53 @@
+"""Superseded records of compacted topics: which of them a restore leaves out, and what users are told about that."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from sluice.plan.archive.following import format_key_day
+from sluice.plan.restore.compaction_limits import CompactionLimits
+from sluice.plan.restore.frozen_plan import RestorePlan
+from sluice.plan.restore.progress import Positions
+from sluice.plan.text import describe_partitions, name_items
+
+COMPACTION_LAG: Final = "min.compaction.lag.ms"
+DELETE_RETENTION: Final = "delete.retention.ms"
+_KAFKAS_DEFAULTS: Final = {COMPACTION_LAG: "0", DELETE_RETENTION: "86400000"}
+
+
+def choose_compaction_limits(
+    plan: RestorePlan, new_configs: Mapping[str, Mapping[str, str]], held: Collection[str]
+) -> dict[str, CompactionLimits]:
+    """By id in the archive, the topics that lose their superseded records. The ``held`` ones keep all.
+
+    A point has only a topic's own settings. For the others, the defaults in ``new_configs`` count, as they will later.
+    """
+    limits = {}
+    for topic in plan.topics:
+        if topic.is_compacted and topic.name not in held:
+            config = {**_KAFKAS_DEFAULTS, **new_configs.get(topic.name, {}), **topic.config}
+            lag, retention = int(config[COMPACTION_LAG]), int(config[DELETE_RETENTION])
+            day = format_key_day(max(0, plan.point_ms - lag - retention))
+            limits[topic.source_id] = CompactionLimits(plan.point_ms - lag if lag > 0 else None, day)
+    return limits
+
+
+def warn_of_superseded(plan: RestorePlan, positions: Positions) -> list[str]:
+    """Warnings about compacted topics that have more records than Kafka had, or that lack keys after an early end."""
+    warnings = []
+    if crowded := sorted(place for place, position in positions.items() if position.note.has_too_many_keys):
+        warnings.append(
+            f"workers couldn't track all keys of {describe_partitions(crowded)} at once, and have restored some"
+            " superseded records too. Kafka's cleaner removes those. For a later restore, raise the memory limit in the"
+            " Archive's spec.template"
+        )
+    unfinished = {
+        place for place, (_, end) in plan.ranges.items() if place not in positions or positions[place].offset < end
+    }
+    if names := [topic.name for topic in plan.topics if topic.is_compacted and not unfinished.isdisjoint(topic.places)]:
+        warnings.append(
+            f"the compacted {name_items('topic', names, 'lack')} each key whose last record wasn't restored yet, since"
+            " a restore leaves out superseded records"
+        )
+    return warnings

@@ -1,0 +1,1 @@
+"""The source of a restore's workers, which read the archive's catalog and bucket themselves."""

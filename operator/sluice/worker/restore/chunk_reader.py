@@ -1,0 +1,177 @@
+"""Reads the chunks that a walk finds: many packs at once, neighbours in one request, and in bounded memory."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field
+from typing import Final
+
+from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
+from sluice.archive.errors import ArchiveKeyError, BucketUnreachableError, DamagedArchiveError
+from sluice.archive.packs import PackOpener
+from sluice.archive.repository import ArchiveRepository
+from sluice.concurrent_tasks import run_concurrently
+from sluice.plan.archive.commits import Chunk, KeyId, Pack
+
+_GROUP_BYTES: Final = 2 * 1024 * 1024
+_GROUP_CHUNKS: Final = 2048
+_GROUP_REQUESTS: Final = 4
+_GROUPS_AHEAD: Final = 8
+"""Groups that are loaded while another is decrypted. One with a huge chunk counts as several."""
+_NEAR: Final = 128 * 1024
+"""So many bytes between two chunks cost less than another request."""
+_MOST_KEYS: Final = 20_000
+_PAUSES: Final = (0.1, 0.5)
+"""Before a request is made again. Stores fail now and then, and a new session would abort a transaction."""
+
+OpenedChunk = tuple[Chunk, bytearray]
+"""A chunk with its batches, which still have erased records. One that isn't needed has none."""
+
+
+@dataclass(slots=True)
+class _PackRange:
+    """The bytes ``[begin, end)`` of a pack, for one request. ``sealed`` stays None if the pack is lost or too short."""
+
+    pack: Pack
+    begin: int
+    end: int
+    sealed: memoryview | None = None
+    opener: PackOpener | None = None
+
+
+@dataclass(slots=True)
+class _ChunkGroup:
+    """Chunks that follow each other in the walk, each with the range that has it, if it is needed."""
+
+    parts: list[tuple[Chunk | DamagedOffsets, _PackRange | None]] = field(default_factory=list)
+    ranges: list[_PackRange] = field(default_factory=list)
+    keys: set[KeyId] = field(default_factory=set)
+    size: int = 0
+    _last: dict[str, _PackRange] = field(default_factory=dict)
+
+    def add(self, part: Chunk | DamagedOffsets, *, is_needed: bool) -> bool:
+        """Add a part, to the last range of its pack if it is near that. Returns False instead if the group is full."""
+        if self.size >= _GROUP_BYTES or len(self.parts) >= _GROUP_CHUNKS:
+            return False
+        last = None
+        if is_needed and isinstance(part, Chunk):
+            at, last = part.at, self._last.get(part.pack.name)
+            if last is None or not 0 <= at - last.end <= _NEAR:
+                if len(self.ranges) >= _GROUP_REQUESTS:
+                    return False
+                last = self._last[part.pack.name] = _PackRange(part.pack, at, at)
+                self.ranges.append(last)
+            self.size += at + part.size - last.end
+            last.end = at + part.size
+            self.keys.add(part.key)
+        self.parts.append((part, last))
+        return True
+
+    @property
+    def weight(self) -> int:
+        return max(1, self.size // _GROUP_BYTES)
+
+
+class ChunkReader:
+    """Reads the chunks of one walk. Those for which ``is_needed`` is false are passed on without a request."""
+
+    def __init__(self, repository: ArchiveRepository, walk: ChunkWalk, is_needed: Callable[[Chunk], bool]) -> None:
+        self._repository, self._walk, self._is_needed = repository, walk, is_needed
+        self._loading: asyncio.Queue[tuple[_ChunkGroup, asyncio.Task[object]] | None] = asyncio.Queue()
+        self._weight = 0
+        self._has_room = asyncio.Event()
+        self._keys: dict[KeyId, bytes] = {}
+        self._lost_keys: dict[KeyId, str] = {}
+        """The keyring, or the folder of keyrings, that each lost key was in."""
+
+    async def read(self) -> AsyncGenerator[list[OpenedChunk | DamagedOffsets]]:
+        """The chunks in the walk's order, some megabytes at a time. Raises `ArchiveError`, unless for damage."""
+        walking = asyncio.create_task(self._walk_ahead())
+        walking.add_done_callback(lambda _: self._loading.put_nowait(None))
+        try:
+            while (loading := await self._loading.get()) is not None:
+                await loading[1]
+                weight, opened = loading[0].weight, await self._open(loading[0])
+                del loading  # with its sealed bytes
+                self._weight -= weight
+                self._has_room.set()
+                yield opened
+                await asyncio.sleep(0)
+            await walking
+        finally:
+            left = [self._loading.get_nowait() for _ in range(self._loading.qsize())]
+            tasks = [walking, *(loading[1] for loading in left if loading is not None)]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _walk_ahead(self) -> None:
+        group = _ChunkGroup()
+        async with aclosing(self._walk.by_commit()) as commits:
+            async for found in commits:
+                for part in found:
+                    is_needed = isinstance(part, Chunk) and self._is_needed(part)
+                    while not group.add(part, is_needed=is_needed):
+                        await self._begin_loading(group)
+                        group = _ChunkGroup()
+        await self._begin_loading(group)
+
+    async def _begin_loading(self, group: _ChunkGroup) -> None:
+        while self._weight and self._weight + group.weight > _GROUPS_AHEAD:
+            self._has_room.clear()
+            await self._has_room.wait()
+        self._weight += group.weight
+        self._loading.put_nowait((group, asyncio.create_task(self._load_group(group))))
+
+    async def _load_group(self, group: _ChunkGroup) -> None:
+        await run_concurrently(*map(self._load, group.ranges))
+
+    async def _load(self, wanted: _PackRange) -> None:
+        store, pack = self._repository.store, wanted.pack
+        request = pack.name, wanted.begin, wanted.end - wanted.begin, pack.version
+        with suppress(DamagedArchiveError):  # `_open` reports it for each chunk
+            for pause in _PAUSES:
+                with suppress(BucketUnreachableError):
+                    wanted.sealed = memoryview(await store.get_range(*request))
+                    return
+                await asyncio.sleep(pause)
+            wanted.sealed = memoryview(await store.get_range(*request))
+
+    async def _load_keys(self, keys: set[KeyId]) -> None:
+        if len(self._keys) + len(self._lost_keys) > _MOST_KEYS:
+            self._keys, self._lost_keys = {}, {}
+        keyrings = self._repository.keyrings
+        lacking = {key for key in keys if key not in self._keys and key not in self._lost_keys}
+        for month in sorted({key.day[:7] for key in lacking}):
+            wanted, name = {key for key in lacking if key.day.startswith(month)}, f"keys/{month}"
+            try:
+                try:
+                    self._keys.update(await keyrings.get(wanted))
+                except ArchiveKeyError:  # a refusal of the root key is no damage, and is raised again
+                    self._keys.update(await keyrings.get(await keyrings.find_present(wanted)))
+            except DamagedArchiveError as error:
+                name = error.name or name
+            self._lost_keys.update({key: name for key in wanted if key not in self._keys})
+
+    async def _open(self, group: _ChunkGroup) -> list[OpenedChunk | DamagedOffsets]:
+        await self._load_keys(group.keys)
+        archive_id = self._repository.identity.archive_id
+        opened: list[OpenedChunk | DamagedOffsets] = []
+        for part, within in group.parts:
+            if not isinstance(part, Chunk):
+                opened.append(part)
+            elif within is None:
+                opened.append((part, bytearray()))
+            elif part.key in self._lost_keys:
+                opened.append(DamagedOffsets(part.place, part.first, part.end, (self._lost_keys[part.key],)))
+            else:
+                within.opener = within.opener or PackOpener(archive_id, within.pack, self._keys)
+                at = part.at - within.begin
+                try:
+                    sealed = b"" if within.sealed is None else within.sealed[at : at + part.size]
+                    opened.append((part, within.opener.open(part, sealed)))
+                except DamagedArchiveError:
+                    opened.append(DamagedOffsets(part.place, part.first, part.end, (part.pack.name,)))
+        return opened

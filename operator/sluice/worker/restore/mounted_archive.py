@@ -1,0 +1,94 @@
+"""The archive of a restore's worker, and all that the worker keeps of it from one session to the next."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from sluice.archive.access import ArchiveAccess
+from sluice.archive.errors import ArchiveError, ForeignBucketError
+from sluice.archive.repository import ArchiveRepository
+from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
+from sluice.worker.errors import ArchiveOutageError, BadPlanError, GaveUpError
+from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
+
+if TYPE_CHECKING:
+    from sluice.worker.restore.last_records import KeyScans
+
+_FIRST_OPENING_SECONDS: Final = 30.0
+"""A worker that has never opened the archive gives up so soon, since only its exit tells users the cause."""
+
+
+class MountedArchive:
+    """Opens the archive by the files in ``folder``, and again when the kubelet has changed them.
+
+    ``options`` are those of the last `open`.
+    """
+
+    def __init__(
+        self, folder: Path, connect: Callable[[BucketAddress, BucketLock | None], ObjectStore] = open_store
+    ) -> None:
+        self._folder, self._connect = folder, connect
+        self._files: tuple[str, str] | None = None
+        self._repository: ArchiveRepository | None = None
+        self._gives_up_at: float | None = time.monotonic() + _FIRST_OPENING_SECONDS
+        self.options = RestoreOptions()
+        self._scans: KeyScans | None = None
+
+    @property
+    def has_changed(self) -> bool:
+        """Whether credentials, root key or options differ from those of the last `open`, or were taken away."""
+        return self._read_files() != self._files
+
+    def get_scans(self) -> KeyScans:
+        """The scans for the last records of keys. They may take hours, so they outlast a session."""
+        from sluice.worker.restore.last_records import KeyScans  # with numpy, which whole batches do without
+
+        self._scans = self._scans or KeyScans(self.options)
+        return self._scans
+
+    async def open(self, archive_id: str) -> ArchiveRepository:
+        """The archive with all its present amendments.
+
+        Raises:
+            ArchiveOutageError: it can't be opened now.
+            GaveUpError: likewise, and this worker has never opened it.
+            BadPlanError: the files are malformed.
+        """
+        try:
+            repository = await self._open_with_present_files(archive_id)
+        except ArchiveError as error:
+            is_late = self._gives_up_at is not None and time.monotonic() > self._gives_up_at
+            raise (GaveUpError if is_late else ArchiveOutageError)(f"the archive can't be read: {error}") from error
+        self._gives_up_at = None
+        return repository
+
+    async def _open_with_present_files(self, archive_id: str) -> ArchiveRepository:
+        if (files := self._read_files()) != self._files:
+            self._files, self._repository = files, None
+        if files is None:
+            raise ArchiveError("the worker's Secret with the root key is missing. Check that Sluice's operator runs")
+        if self._repository is not None:
+            await self._repository.catalog.refresh()
+            return self._repository
+        try:
+            access, options = ArchiveAccess.from_json(files[0]), RestoreOptions.from_json(files[1])
+        except (ValueError, TypeError, KeyError) as error:
+            raise BadPlanError(f"the files in {self._folder} can't be read ({type(error).__name__})") from None
+        if options.compacted != self.options.compacted or options.most_keys != self.options.most_keys:
+            self._scans = None
+        self.options = options
+        store = self._connect(access.bucket, access.lock)
+        repository = await ArchiveRepository.open(store, access.make_root_key(), damaged=options.allowed_missing)
+        if (found := repository.identity.archive_id) != archive_id:
+            raise ForeignBucketError(f"{repository.store.url} has archive {found}, but the restore is of {archive_id}")
+        self._repository = repository
+        return repository
+
+    def _read_files(self) -> tuple[str, str] | None:
+        try:
+            return (self._folder / ACCESS_FILE).read_text(), (self._folder / OPTIONS_FILE).read_text()
+        except OSError:
+            return None

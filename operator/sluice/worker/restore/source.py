@@ -1,0 +1,337 @@
+"""An archive as the `BatchSource` of a restore's worker.
+
+One task walks along the commits for all partitions, and fills their queues; `RestoreSource.read` empties them. Each
+walk takes ranges of offsets and a commit, so the same steps can follow a growing archive.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from bisect import bisect_right
+from collections import deque
+from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from sluice.archive.chain import amendment_name
+from sluice.archive.chunk_walk import ChunkWalk, DamagedOffsets
+from sluice.archive.errors import ArchiveError
+from sluice.concurrent_tasks import run_concurrently
+from sluice.kafka.record_errors import DoubtError
+from sluice.plan.archive.amendments import Amendments
+from sluice.plan.archive.commits import Chunk, PartitionId
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
+from sluice.plan.replay.position.restore_note import NO_NOTE, DamagedRange, RestoreNote
+from sluice.worker.assignment import ArchiveReading, Assignment
+from sluice.worker.chunk_batches import find_batches
+from sluice.worker.errors import ArchiveOutageError
+from sluice.worker.restore.chunk_reader import ChunkReader
+from sluice.worker.restore.joining import JOIN_BYTES, ChunkJoiner, JoinedBatches
+from sluice.worker.restore.mounted_archive import MountedArchive
+from sluice.worker.source import FetchedBatches, MissingOffsets, SourceAnswer, WantedBatches
+
+if TYPE_CHECKING:
+    from sluice.worker.restore.last_records import KeptRecords, KeyScans
+
+_QUEUED_BYTES: Final = 8 * 1024 * 1024
+"""The walk waits while the partitions' queues have more."""
+_FLUSH_SECONDS: Final = 10.0
+"""Longest time for which chunks are gathered, so that positions move also while there is little to write."""
+_AMENDMENTS_SECONDS: Final = 5.0
+_RETRY_DAMAGE_SECONDS: Final = 30.0
+_OTHERS_SECONDS: Final = 0.01
+"""Wait of a read while only partitions that it didn't ask for have batches."""
+
+_Ranges = Mapping[PartitionId, tuple[int, int]]
+
+
+@dataclass(slots=True, eq=False)
+class _RestoredPartition:
+    """A partition's range ``[start, end)`` in the point of ``commit``. All before ``offset`` is gathered or queued."""
+
+    place: TopicPartition
+    commit: int
+    start: int
+    end: int
+    bookmarks: Sequence[int]
+    offset: int = -1
+    queue: deque[tuple[JoinedBatches, KeptRecords | None] | MissingOffsets] = field(default_factory=deque)
+    note: RestoreNote | None = None
+    """A note that the session has yet to get."""
+    damage: DamagedRange | None = None
+
+    @property
+    def tombstones_end(self) -> int:
+        """The offset below which nobody needs a tombstone: no value is written yet, and no group has read one."""
+        if self.offset > self.start or len(self.bookmarks) >= MOST_BOOKMARKS:  # then some groups have no bookmark
+            return 0
+        return next((bookmark for bookmark in self.bookmarks if bookmark > 0), self.end)
+
+
+class RestoreSource:
+    """Reads a shard's partitions for one session. A damaged object stops only the partitions that need it."""
+
+    def __init__(self, assignment: Assignment, reading: ArchiveReading, shard: int, archive: MountedArchive) -> None:
+        self._archive_id, self._archive = reading.archive_id, archive
+        self._partitions: dict[PartitionId, _RestoredPartition] = {}
+        for one, bookmarks in zip(assignment.slices, assignment.bookmarks, strict=True):
+            if one.shard == shard:
+                route, commit = assignment.routes[one.topic], reading.commits[one.topic]
+                self._partitions[PartitionId(route.source_id, one.partition)] = _RestoredPartition(
+                    TopicPartition(route.source, one.partition), commit, one.start, one.end, bookmarks
+                )
+        self._by_place = {partition.place: partition for partition in self._partitions.values()}
+        self._filling: asyncio.Task[object] | None = None
+        self._queued_bytes = 0
+        self._has_news, self._has_room = asyncio.Event(), asyncio.Event()
+        self._damaged: set[str] = set()
+
+    async def connect(self) -> None:
+        self._repository = await self._archive.open(self._archive_id)
+        self._amendments = self._repository.catalog.amendments
+
+    async def open(self, topics: Iterable[tuple[str, str]]) -> None:
+        """The archive has the topics of its restore point."""
+
+    def group(self, places: Iterable[TopicPartition]) -> Iterable[Sequence[TopicPartition]]:
+        return [all_places] if (all_places := list(places)) else []
+
+    def close(self) -> None:
+        if self._filling is not None:
+            self._filling.cancel()
+
+    async def read(
+        self, wanted: Sequence[WantedBatches], size: int, *, unopened: bool = False
+    ) -> AsyncGenerator[tuple[TopicPartition, SourceAnswer], None]:
+        """As in `BatchSource`. The session's first read asks for all partitions that aren't done."""
+        if self._filling is None:
+            for want in wanted:
+                self._by_place[want.place].offset = want.offset
+            self._filling = asyncio.create_task(self._fill())
+            self._filling.add_done_callback(self._note_filling_ended)
+        if self._filling.done():
+            self._filling.result()
+        self._has_news.clear()
+        has_answered = False
+        for want in wanted:
+            if size > 0 and (answer := self._take(self._by_place[want.place], want.offset)) is not None:
+                size -= len(answer.records) if isinstance(answer, FetchedBatches) else 0
+                has_answered = True
+                yield want.place, answer
+        if not has_answered:
+            has_others = any(partition.queue or partition.note is not None for partition in self._partitions.values())
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_OTHERS_SECONDS if has_others else None):
+                    await self._has_news.wait()
+
+    def _note_filling_ended(self, task: asyncio.Task[object]) -> None:
+        if not task.cancelled():
+            task.exception()  # the next read raises it, if the session lives that long
+        self._has_news.set()
+
+    def _take(self, partition: _RestoredPartition, offset: int) -> SourceAnswer | None:
+        if partition.note is not None or not partition.queue:
+            note, partition.note = partition.note, None
+            return note
+        if isinstance(next_one := partition.queue[0], MissingOffsets):
+            partition.queue.popleft()
+            return next_one
+        (_, first, end, data), kept = next_one
+        if not first <= offset < end:
+            raise DoubtError(f"{partition.place}: offset {offset} is wanted, but {first} to {end - 1} were read")
+        rest = data[find_batches(data, offset, end, len(data))[0] :] if offset > first else data
+        following = bisect_right(partition.bookmarks, offset)
+        if following < len(partition.bookmarks) and partition.bookmarks[following] < end:
+            rest = memoryview(bytearray(rest))  # the session stops at the bookmark, and changes the batches before it
+        else:
+            partition.queue.popleft()
+            self._queued_bytes -= len(data)
+            self._has_room.set()
+        return FetchedBatches(rest, (), select=None if kept is None else kept.select)
+
+    async def _fill(self) -> None:
+        try:
+            await run_concurrently(self._restore_all(), self._watch_amendments())
+        except ArchiveError as error:
+            raise ArchiveOutageError(f"the archive can't be read: {error}") from error
+
+    async def _watch_amendments(self) -> None:
+        """End the session when a key is erased or commits expire, so that all that was read ahead is dropped."""
+        while True:
+            await asyncio.sleep(_AMENDMENTS_SECONDS)
+            now, before = await self._read_amendments(), self._amendments
+            if (now.erased, now.expiry) != (before.erased, before.expiry):
+                raise DoubtError("a key was erased from the archive or commits have expired, so it is read again")
+
+    async def _read_amendments(self) -> Amendments:
+        """The present amendments, by one request if there is no new one."""
+        catalog = self._repository.catalog
+        if await self._repository.store.get(amendment_name(catalog.amendments.count + 1)) is not None:
+            await catalog.refresh_amendments()
+        return catalog.amendments
+
+    async def _restore_all(self) -> None:
+        """Restore the newest commit's topics first, which are Sluice's own, and those that need a scan last."""
+        compacted = self._archive.options.compacted
+        while True:
+            left = {
+                place: partition
+                for place, partition in self._partitions.items()
+                if 0 <= partition.offset < partition.end and partition.damage is None
+            }
+            if left:
+                commit = max(partition.commit for partition in left.values())
+                ranges = {place: (one.offset, one.end) for place, one in left.items() if one.commit == commit}
+                if plain := {place: span for place, span in ranges.items() if place.topic_id not in compacted}:
+                    await self._copy(plain, commit, {})
+                else:
+                    await self._restore_compacted(ranges, commit, self._archive.get_scans())
+            elif any(partition.damage for partition in self._partitions.values()):
+                await self._retry_damaged()
+            else:
+                return
+
+    async def _restore_compacted(self, ranges: _Ranges, commit: int, scans: KeyScans) -> None:
+        """Take the next step with these ranges: go on with a scan, copy what is scanned, or begin another round."""
+        scanned = {
+            place: kept
+            for place, kept in scans.results.items()
+            if place in ranges and kept.start <= ranges[place][0] < kept.end
+        }
+        if scans.running:
+            await self._scan(scans, commit)
+        elif scanned:
+            for place, kept in scanned.items():
+                self._tell(place, RestoreNote(kept.end, has_too_many_keys=kept.end < ranges[place][1]))
+            await self._copy({place: (ranges[place][0], kept.end) for place, kept in scanned.items()}, commit, scanned)
+        else:
+            scans.begin_round(ranges, {place: self._partitions[place].tombstones_end for place in ranges})
+
+    async def _scan(self, scans: KeyScans, commit: int) -> None:
+        """Run a round's scans to their ends. Damage is left to the copy, which meets it too."""
+        ranges = {place: (scan.reached, scan.end) for place, scan in scans.running.items()}
+        offsets = {place: start for place, (start, _) in ranges.items()}
+        walk = await self._repository.catalog.walk_for_restore(ranges, commit)
+        joiner, flush_at = ChunkJoiner(self._amendments.erased, scans.add), time.monotonic() + _FLUSH_SECONDS
+        reader = ChunkReader(self._repository, walk, lambda chunk: chunk.place in scans.running)
+        async with aclosing(reader.read()) as groups:
+            async for group in groups:
+                for part in group:
+                    if isinstance(part, DamagedOffsets):
+                        await self._confirm_damage(part)
+                    elif (scan := scans.running.get((chunk := part[0]).place)) is None:
+                        walk.drop(chunk.place)
+                    else:
+                        if chunk.first > offsets[chunk.place]:
+                            joiner.flush(chunk.place)
+                        scan.note_chunk(chunk)
+                        joiner.add(chunk, max(chunk.first, offsets[chunk.place]), part[1])
+                        offsets[chunk.place] = chunk.end
+                if (is_due := time.monotonic() >= flush_at) or joiner.size >= JOIN_BYTES:
+                    await _flush_all(joiner)
+                if is_due:
+                    flush_at = time.monotonic() + _FLUSH_SECONDS
+                    for place, scan in scans.running.items():
+                        self._tell(place, RestoreNote(scan.reached))
+        await _flush_all(joiner)
+        scans.end_round()
+
+    async def _copy(self, ranges: _Ranges, commit: int, kept: Mapping[PartitionId, KeptRecords]) -> None:
+        """Queue the batches of these ranges, each up to its end or to damage that isn't allowed."""
+        partitions = self._partitions
+
+        def queue_batches(batches: JoinedBatches) -> None:
+            partitions[batches.place].queue.append((batches, kept.get(batches.place)))
+            self._queued_bytes += len(batches.data)
+            self._has_news.set()
+
+        def is_needed(chunk: Chunk) -> bool:
+            return not kept or kept[chunk.place].has_any(chunk.first, chunk.end)
+
+        walk = await self._repository.catalog.walk_for_restore(ranges, commit)
+        joiner, flush_at = ChunkJoiner(self._amendments.erased, queue_batches), time.monotonic() + _FLUSH_SECONDS
+        async with aclosing(ChunkReader(self._repository, walk, is_needed).read()) as groups:
+            async for group in groups:
+                for part in group:
+                    if isinstance(part, DamagedOffsets):
+                        await self._meet_damage(part, walk, joiner)
+                    elif (partition := partitions[(chunk := part[0]).place]).damage is None:
+                        if chunk.first > partition.offset:
+                            self._step_over(chunk.place, MissingOffsets(chunk.first), joiner)
+                        joiner.add(chunk, partition.offset, part[1])
+                        partition.offset = chunk.end
+                if joiner.size >= JOIN_BYTES or time.monotonic() >= flush_at:
+                    await _flush_all(joiner)
+                    flush_at = time.monotonic() + _FLUSH_SECONDS
+                while self._queued_bytes > _QUEUED_BYTES:
+                    self._has_room.clear()
+                    await self._has_room.wait()
+        await _flush_all(joiner)
+        for place, (_, end) in ranges.items():
+            if partitions[place].damage is None:
+                self._step_over(place, MissingOffsets(end), joiner)
+
+    def _step_over(self, place: PartitionId, missing: MissingOffsets, joiner: ChunkJoiner) -> None:
+        partition = self._partitions[place]
+        if missing.first is not None and missing.first > partition.offset:
+            joiner.flush(place)
+            partition.queue.append(missing)
+            partition.offset = missing.first
+            self._has_news.set()
+
+    async def _meet_damage(self, damaged: DamagedOffsets, walk: ChunkWalk, joiner: ChunkJoiner) -> None:
+        """Skip the damaged offsets if the user has allowed that, and otherwise stop their partition before them."""
+        place, partition = damaged.place, self._partitions[damaged.place]
+        if partition.damage is not None:
+            return
+        await self._confirm_damage(damaged)
+        self._step_over(place, MissingOffsets(damaged.first), joiner)
+        if refused := [name for name in damaged.objects if not self._archive.options.allows_missing(name)]:
+            joiner.flush(place)
+            walk.drop(place)
+            partition.damage = DamagedRange(partition.offset, damaged.end, refused[0])
+            self._tell(place, RestoreNote(damage=partition.damage))
+        else:
+            self._step_over(place, MissingOffsets(damaged.end, damaged_object=damaged.objects[0]), joiner)
+
+    async def _confirm_damage(self, damaged: DamagedOffsets) -> None:
+        """Raise `DoubtError` if the archive was amended, since expiry and Erasures delete objects by right."""
+        if not self._damaged.issuperset(damaged.objects):
+            if (await self._read_amendments()).count != self._amendments.count:
+                raise DoubtError(f"{damaged.objects[0]} is gone and the archive was amended, so it is read again")
+            self._damaged.update(damaged.objects)
+
+    async def _retry_damaged(self) -> None:
+        """Wait, and let those partitions go on whose objects are back. A consent begins another session instead."""
+        await asyncio.sleep(_RETRY_DAMAGE_SECONDS)
+        stopped = {place: one for place, one in self._partitions.items() if one.damage is not None}
+        still: set[tuple[PartitionId, str]] = set()
+        for commit in {partition.commit for partition in stopped.values()}:
+            ranges = {place: (one.offset, one.offset + 1) for place, one in stopped.items() if one.commit == commit}
+            await self._repository.catalog.refresh()  # the writer may have copied the records again
+            walk = await self._repository.catalog.walk_for_restore(ranges, commit)
+            async with aclosing(ChunkReader(self._repository, walk, lambda _: True).read()) as groups:
+                async for group in groups:
+                    still |= {(p.place, name) for p in group if isinstance(p, DamagedOffsets) for name in p.objects}
+        for place, partition in stopped.items():
+            if partition.damage is not None and (place, partition.damage.name) not in still:
+                partition.damage = None
+            self._tell(place, RestoreNote(damage=partition.damage))  # also if it is the same: waiting is no stall
+
+    def _tell(self, place: PartitionId, note: RestoreNote) -> None:
+        partition = self._partitions[place]
+        partition.note = (partition.note or NO_NOTE).update(note)
+        self._has_news.set()
+
+
+async def _flush_all(joiner: ChunkJoiner) -> None:
+    """Pass on all that is gathered. Scans and erased keys take time, so other tasks get their turns in between."""
+    turn_ends = time.monotonic() + _OTHERS_SECONDS
+    for place in joiner.list_places():
+        joiner.flush(place)
+        if time.monotonic() > turn_ends:
+            await asyncio.sleep(0)
+            turn_ends = time.monotonic() + _OTHERS_SECONDS
