@@ -217,3 +217,16 @@ def test_a_topic_that_hasnt_changed_for_long_tells_that_a_new_archive_leaves_it_
         simulation.storage.keep = "400d"
         simulation.wait(12)
         assert simulation.get_condition(Key("Topic", "shop", "orders"), "Archived")["status"] == "False"
+
+
+def test_the_first_backup_of_vault_opens_the_archive_after_keep_and_until_an_erasure_asks_for_another():
+    with story("archives", 7) as simulation:
+        simulation.clients.produce(name="orders", kind="plain", age="0s", then=12)
+        simulation.expiry.outlive_keep()
+        (versions,) = simulation.storage.vault.versions.values()
+        assert [*versions] == [1]
+        simulation.clients.produce(name="orders", kind="plain", age="0s", then=12)
+        simulation.expiry.erase(name="orders", then=30)
+        assert [*versions] == [1, 2]
+        simulation.expiry.pass_days(days=2)
+        assert [*versions] == [2]
