@@ -185,7 +185,9 @@ async def _find_blocking_objects(repository: ArchiveRepository) -> dict[str, str
                 suspect = name
                 continue
         return blocking  # the checks meet any other error again
-    raise DamagedArchiveError(f"at least {len(blocking)} objects don't decrypt. The last: {[*blocking.values()][-1]}")
+    raise DamagedArchiveError(
+        f"too many objects don't decrypt to list them all. One of them: {[*blocking.values()][-1]}"
+    )
 
 
 class _Verifier:

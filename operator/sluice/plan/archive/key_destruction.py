@@ -1,4 +1,4 @@
-"""When the versions of a transit key are added and destroyed.
+"""The times at which versions of a transit key are added and destroyed.
 
 Destroying a version spoils each backup of Vault that lacks the next one. So the next one is added as soon as a
 destruction is foreseen, and is used as late as the promised date allows.
@@ -40,7 +40,7 @@ class KeyDestruction(NamedTuple):
 
     @property
     def start_ms(self) -> int | None:
-        """When the keyrings move to the next version."""
+        """The time at which the keyrings move to the next version."""
         return None if self.due_ms is None else self.due_ms - MARGIN_MS
 
     def schedule(self, due_ms: int | None, erasures: Iterable[str] = ()) -> KeyDestruction:
