@@ -6,7 +6,8 @@ from datetime import datetime
 
 from sluice.api.objects import Key
 from tests.simulation.subject import Subject
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR
+from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 
 _UNDER_WAY = (None, "Searching", "Compacting")
@@ -61,7 +62,7 @@ class NightlyErasures(Subject):
         simulation.apply(*self._hold, {"clusterRef": CLUSTER_REF, "topics": [name], "reason": "a case"})
         simulation.archive.wait_until(lambda: simulation.is_ready(self._hold), 30)
         simulation.expect_ready(self._hold)
-        self.held = name
+        self.held, self._held_since = name, simulation.now
         self.ever_held.add(name)
 
     def compare(self):
@@ -77,6 +78,18 @@ class NightlyErasures(Subject):
         self._last_held = simulation.now if self.held else self._last_held
         if simulation.archive.rewritten and not simulation.archive.is_locked:
             simulation.run(self._check_replaced_packs())
+        is_locked = simulation.get_condition(ARCHIVE, "Locked").get("status") == "True"
+        if is_locked and self.held and simulation.now - self._held_since > HOUR:
+            simulation.run(self._check_locks())
+
+    async def _check_locks(self):
+        simulation, catalog = self.simulation, self.simulation.archive.repository.catalog
+        async for commit, chunk in catalog.stored_chunks(simulation.kafka.topics[self.held].id):
+            for name in (f"commits/{commit:020}", chunk.pack.name):
+                for stored in simulation.archive.bucket.objects.get(name, ())[:1]:
+                    if stored.locked_until / 1000 < simulation.now:
+                        details = f"the lock of {name} ended at {simulation.write_date(stored.locked_until / 1000)}"
+                        simulation.violate("held records stay locked while Locked is true", details)
 
     async def _check_replaced_packs(self):
         """A pack that a Job wrote is replaced if readers no longer use it, though its commits haven't expired."""

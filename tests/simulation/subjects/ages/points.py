@@ -10,7 +10,7 @@ from sluice.archive.errors import ArchiveError, DamagedArchiveError
 from sluice.archive.points import assess_topic
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.archive import KEEP
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, GROUP
 from tests.simulation.subjects.archives.model import read_content
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.support.archives import parse_batches
@@ -22,11 +22,12 @@ _SURVEY_SECONDS = 1
 
 
 class OfferedPoint(NamedTuple):
-    """``spans`` has the first offset and the end of each (topic, partition). ``time`` is what the point says."""
+    """A point as it describes itself. By (topic, partition): first offset and end, and the group's offset."""
 
     commit: int
     time: float
     spans: dict
+    group_offsets: dict
 
 
 class PartitionCopy(NamedTuple):
@@ -108,20 +109,32 @@ class OfferedPoints(Subject):
             for topic in commit.point.topics
             for number, span in enumerate(zip(topic.starts, topic.ends, strict=True))
         }
-        point = OfferedPoint(commit.number, time, spans)
+        names = {topic.topic_id: topic.name for topic in commit.point.topics}
+        offsets = {(names[of], number): at for (of, number), at in commit.point.groups.get(GROUP, {}).items()}
+        point = OfferedPoint(commit.number, time, spans, offsets)
         if time > simulation.archive.created[f"commits/{commit.number:020}"]:
             simulation.violate("no restore point lies in the future", self._describe(point))
         for place in simulation.traffic.list_places():
             if place not in spans:
                 simulation.violate("a restore point has all selected topics", f"{self._describe(point)} lacks {place}")
-            start, end = spans.get(place, (0, 0))
-            for one in simulation.traffic.list_written(*place) if place in spans else ():
+                continue
+            start, end = spans[place]
+            for one in simulation.traffic.list_written(*place):
                 is_inside = start <= one.record.offset < end
                 was_there = simulation.traffic.decided[one] < time and one.removed > time + _SURVEY_SECONDS
                 if (was_there and not is_inside) or (is_inside and one.record.appended > time + _SURVEY_SECONDS):
                     details = f"{self._describe(point)}, has {place} from {start} to {end}: {one}"
                     simulation.violate("a restore point has the offsets that Kafka had at its time", details)
+            self._check_group(point, place, commit.point.complete_ms / 1000)
         return point
+
+    def _check_group(self, point, place, complete):
+        """While a transaction holds a partition back, a group may be set back, so that it skips nothing."""
+        had = self.simulation.traffic.list_group_offsets(place, complete - _SURVEY_SECONDS, complete + _SURVEY_SECONDS)
+        found, highest = point.group_offsets.get(place), max(offset or point.spans[place][0] for offset in had)
+        if found not in had and not (complete < point.time and (found or 0) <= highest):
+            details = f"{self._describe(point)}, has {found} in {place}, and Kafka had {had}"
+            self.simulation.violate("a restore point has the groups' offsets", details)
 
     async def _read_point(self, repository, commit, chunks):
         """A `PartitionCopy` for each (topic, partition). ``chunks`` remembers the records of chunks for one day."""

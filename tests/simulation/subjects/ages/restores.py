@@ -6,7 +6,7 @@ import re
 from sluice.api.objects import Key
 from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject
-from tests.simulation.subjects.ages.traffic import CUSTOMERS
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, GROUP
 from tests.simulation.subjects.archives.model import read_content
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
@@ -86,8 +86,19 @@ class AgedRestores(Subject):
             kept = [record for one in appends for record in one.records]
             copied = simulation.traffic.identify("a restore", place, map(read_content, kept))
             simulation.points.compare_partition("a restore", point, place, read._replace(records=copied))
+            self._check_group(kafka, point, place, copied, kept)
             if place[0] == CUSTOMERS:
                 self._check_size(point, place, copied)
+
+    def _check_group(self, kafka, point, place, copied, kept):
+        if (before := point.group_offsets.get(place)) is None:
+            return
+        after = kafka.groups[GROUP].offsets.get(place) if GROUP in kafka.groups else None
+        unread = [one.record.headers for one in copied if one.record.offset >= before]
+        if after is None or unread != [record.headers for record in kept if record.offset >= after]:
+            offsets = [(one.record.offset, record.offset) for one, record in zip(copied, kept, strict=False)]
+            details = f"in {place} it went from {before} to {after}, and records {offsets}"
+            self.simulation.violate("a group resumes at the first record that it hasn't read", details)
 
     def _check_size(self, point, place, copied):
         """Kafka's own log is the measure, with all that ``min.compaction.lag.ms`` lets it keep."""

@@ -6,11 +6,12 @@ import random
 
 from tests.simulation.kafka import NewRecord
 from tests.simulation.subject import Subject
-from tests.simulation.subjects.archives.model import KafkaHistory, read_content
+from tests.simulation.subjects.archives.model import KafkaHistory, list_values_between, read_content
 from tests.simulation.subjects.cluster import ExternalCluster
 
 HOUR, DAY = 3600, 86_400
 ORDERS, LEDGER, CUSTOMERS = "orders", "ledger", "customers"
+GROUP = "billing"
 _LIVE_KEYS = 4
 _UPDATES = 8
 _FIRST_KEYS = 14
@@ -75,7 +76,7 @@ class AgedTraffic(Subject):
         self.produce(chance)
 
     def produce(self, chance):
-        """The records of some hours. Now and then a customer who has long been quiet is deleted."""
+        """The records of some hours. Now and then a long quiet customer is deleted, and a group commits."""
         updates = [(chance.choice(self.keys), None if chance.random() < 0.1 else _PADDING) for _ in range(_UPDATES)]
         if len(self._quiet_keys) > 1 and chance.random() < 0.4:
             updates.append((self._quiet_keys.pop(), None))
@@ -85,6 +86,10 @@ class AgedTraffic(Subject):
         if self._transaction is None and (outcome := chance.choice((None, "commit", "commit", "abort"))):
             self.begin_transaction()
             self.end_transaction(outcome)
+        if chance.random() < 0.4:
+            partitions = [self.simulation.kafka.find_partition(*place) for place in self.list_places()]
+            offsets = {one.place: max(0, one.stable_end - chance.choice((0, 1, 5, 20))) for one in partitions}
+            self.simulation.kafka.commit(GROUP, offsets)
 
     def begin_transaction(self):
         """Write to ``orders``, in a transaction that may stay open for a quarter of an hour."""
@@ -112,6 +117,11 @@ class AgedTraffic(Subject):
         """All records that producers have ever committed to a partition. An Erasure's tombstones aren't among them."""
         written = self._history.find(self.simulation.kafka, name).written[partition]
         return [one for one in written if one in self.decided]
+
+    def list_group_offsets(self, place, first, last):
+        """The offsets that the group had in a partition between two times. None stands for no offset."""
+        changes = self._history.find(self.simulation.kafka, place[0]).offsets[GROUP, place[1]]
+        return list_values_between(changes, first, last)
 
     def note_archived(self):
         """The writer has taken a restore point, so the archive has the committed records that Kafka has."""
