@@ -6,8 +6,10 @@ from unittest.mock import patch
 
 from tests.simulation import processes
 from tests.simulation.subject import Subject
+from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.replays.workers import ReplayWorkers
 
+_RETURN_SECONDS = 300
 POD_COMMAND = contextvars.ContextVar("pod_command", default=())
 """The command of the pod whose task runs."""
 
@@ -29,7 +31,16 @@ class KnownPods(ReplayWorkers):
 
 
 class WrongClocks(Subject):
+    """``ahead_since`` has the times at which the writer's clock went ahead."""
+
     name = "clocks"
+
+    def prepare(self):
+        self.ahead_since = []
+
+    def may_be_misdated(self, created):
+        """The manual: the writer dates points in the future until a few minutes after its clock was ahead."""
+        return any(0 <= created - since < _RETURN_SECONDS for since in self.ahead_since)
 
     def run_wrong(self, whose, error):
         """For 15 seconds the clock of the "writer" or the "operator" is ahead by ``error`` seconds."""
@@ -42,5 +53,10 @@ class WrongClocks(Subject):
                 is_wrong = processes.CURRENT.get() is simulation.operator
             return simulation.now + is_wrong * error
 
+        if whose == "writer" and error > 0:
+            self.ahead_since.append(simulation.now)
         with patch.object(time, "time", read_time):
             simulation.wait(15)
+        is_in_future = simulation.get_status(ARCHIVE)["restorePoint"] > simulation.write_date(simulation.now + 120)
+        if is_in_future and simulation.is_ready(ARCHIVE):
+            simulation.violate("an Archive isn't ready with a point in the future", simulation.get_status(ARCHIVE))

@@ -20,6 +20,7 @@ _FAULTS = (
     "writer's clock behind",
     "operator's clock ahead",
     "lost pack",
+    "lost pack and a verification",
     "lost summary",
     "outage",
     "new operator",
@@ -81,7 +82,7 @@ class Days(Subject):
         if chore != "slow verification":
             simulation.losses.let_verification_end()
         simulation.archive.open_anew()
-        for subject in (simulation.backups, simulation.erasures, simulation.points, simulation.replays):
+        for subject in (simulation.backups, simulation.erasures, simulation.points, simulation.losses, simulation.replays):
             subject.compare()
         if rehearsal == "replay":
             simulation.replays.replay(chance.choice((*simulation.traffic.names, CUSTOMERS)))
@@ -98,10 +99,10 @@ class Days(Subject):
         simulation.loop.jump(seconds)
         simulation.kafka.clean()
 
-    def _await_point(self, promise="the writer takes a restore point within two minutes"):
+    def _await_point(self, promise="the writer takes a restore point within two minutes", seconds=_POINT_SECONDS):
         """Let the operator make a pass, and the writer commit a point that has all records."""
         simulation, since = self.simulation, self.simulation.now
-        if simulation.archive.wait_until(lambda: self._find_point_time() >= since - 0.001, _POINT_SECONDS, 0.5):
+        if simulation.archive.wait_until(lambda: self._find_point_time() >= since - 0.001, seconds, 0.5):
             simulation.traffic.note_archived()
         else:
             simulation.violate(promise, simulation.get_condition(ARCHIVE))
@@ -122,9 +123,12 @@ class Days(Subject):
                 simulation.traffic.produce(chance)
                 simulation.clocks.run_wrong(whose, chance.choice(errors) * (1 if "ahead" in fault else -1))
                 simulation.traffic.produce(chance)
-                self._await_point("the archive goes on as soon as a wrong clock is right again")
+                self._await_point("the archive goes on within minutes once a wrong clock is right", 300)
             case "lost pack":
                 simulation.losses.lose_pack(chance)
+            case "lost pack and a verification":
+                simulation.losses.lose_pack(chance)
+                simulation.losses.verify()
             case "lost summary":
                 simulation.losses.lose_summary(chance)
             case "new operator":

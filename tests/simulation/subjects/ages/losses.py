@@ -2,11 +2,15 @@
 
 import asyncio
 import itertools
+import math
 from collections import defaultdict
 
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.clocks import POD_COMMAND
 from tests.simulation.subjects.archives.storage import ARCHIVE
+
+_REPAIR_SECONDS = 25
+"""For a pass of the operator, and a survey and a commit of the writer."""
 
 
 class LostObjects(Subject):
@@ -16,6 +20,7 @@ class LostObjects(Subject):
 
     def prepare(self):
         self.names, self.ranges = set(), defaultdict(list)
+        self._unnoticed = defaultdict(list)
         self._has_lost_any, self._requests = False, itertools.count(1)
         self._slow_pack, self._is_verifying, self._faster = None, False, asyncio.Event()
         self.simulation.archive.before_request.append(self._delay_verification)
@@ -30,6 +35,7 @@ class LostObjects(Subject):
             self._has_lost_any = True
             for place, first, end in packs[name]:
                 self.ranges[place].append((first, end))
+                self._unnoticed[place].append((first, end))
 
     def lose_summary(self, chance):
         bucket = self.simulation.archive.bucket
@@ -50,6 +56,19 @@ class LostObjects(Subject):
         self.simulation.wait(2)
         if slow_at is None:
             self.let_verification_end()
+            if self._unnoticed:
+                self._unnoticed.clear()
+                self.simulation.wait(_REPAIR_SECONDS)
+
+    def compare(self):
+        """After a verification, the newest point has all that Kafka still has. Call it after the points' comparison."""
+        simulation = self.simulation
+        for place, copy in simulation.points.copies[simulation.points.offered[-1].commit].items():
+            written = simulation.traffic.list_written(*place)
+            due = [one for one in written if one.removed == math.inf and one.record.value is not None]
+            if lack := simulation.traffic.find_lack(due, copy.records, self._unnoticed.get(place, ())):
+                details = f"{place} lacks {lack}: {simulation.get_condition(ARCHIVE, 'Verified')}"
+                simulation.violate("the writer copies damaged records again while Kafka has them", details)
 
     def let_verification_end(self):
         simulation = self.simulation

@@ -22,12 +22,16 @@ _SURVEY_SECONDS = 1
 
 
 class OfferedPoint(NamedTuple):
-    """A point as it describes itself. By (topic, partition): first offset and end, and the group's offset."""
+    """A point. By (topic, partition), it has the first offset and the end, and the group's offset.
+
+    ``time`` is the one that it states. If that lay in the future, it is the true time of its commit.
+    """
 
     commit: int
     time: float
     spans: dict
     group_offsets: dict
+    is_misdated: bool
 
 
 class PartitionCopy(NamedTuple):
@@ -57,8 +61,9 @@ class OfferedPoints(Subject):
             if point.commit not in numbers and point.time > simulation.now - KEEP:
                 simulation.violate("a restore point stays for keep", self._describe(point))
         oldest = datetime.fromisoformat(listed[0]["time"]).timestamp()
-        if oldest < simulation.now - KEEP - _EXPIRY_SLACK:
-            said = simulation.get_condition(ARCHIVE, "ExpiredOnTime")
+        said = simulation.get_condition(ARCHIVE, "ExpiredOnTime")
+        is_excused = simulation.clocks.ahead_since and said["status"] == "False"
+        if oldest < simulation.now - KEEP - _EXPIRY_SLACK and not is_excused:
             simulation.violate("what is older than keep expires", f"the point of {listed[0]['time']} stays: {said}")
         try:
             simulation.run(self._compare_all(listed))
@@ -81,8 +86,8 @@ class OfferedPoints(Subject):
         if copy.holes and place[0] != CUSTOMERS and point.time > simulation.now - KEEP:
             simulation.violate("every point within keep is whole without compaction", f"{what} lacks {copy.holes}")
         is_lost = any(ranges for (name, _), ranges in simulation.losses.ranges.items() if name == place[0])
-        if point is self.offered[-1] and (copy.holes or not (copy.is_exact or is_lost)):
-            simulation.violate("the newest point is whole and exact", f"{what} {copy.holes}")
+        if point.time > simulation.now - KEEP / 10 and (copy.holes or not (copy.is_exact or is_lost)):
+            simulation.violate("the points of the last tenth of keep are exact", f"{what} lacks {copy.holes}")
 
     def _describe(self, point):
         hours = (self.simulation.now - point.time) / 3600
@@ -97,9 +102,18 @@ class OfferedPoints(Subject):
             self.copies[point.commit] = await self._read_point(repository, commit, chunks)
             for place, copy in self.copies[point.commit].items():
                 self.compare_partition("the reading", point, place, copy)
-                if (entry["whole"] and copy.holes) or (entry["exact"] and not copy.is_exact):
-                    details = f"{entry}, but {place} lacks {copy.holes}, and is exact: {copy.is_exact}"
-                    simulation.violate("a point is as whole and exact as it is listed", details)
+                self._check_claims(point, entry, place, copy)
+
+    def _check_claims(self, point, entry, place, copy):
+        """Compare a partition with what the list of points and ``status.olderPoints`` say of its point."""
+        simulation = self.simulation
+        shown = simulation.get_status(ARCHIVE)["olderPoints"]
+        for claim, is_true in (("whole", not copy.holes), ("exact", copy.is_exact)):
+            since = shown.get(f"{claim}Since")
+            is_shown = since is not None and point.time > datetime.fromisoformat(since).timestamp() + 1
+            if not is_true and (entry[claim] or is_shown):
+                details = f"{entry} isn't {claim} in {place}, which lacks {copy.holes}; the status has {shown}"
+                simulation.violate("a point is as whole and exact as list and status say", details)
 
     def _take_point(self, commit):
         """Check that a new point has the offsets that Kafka had at its time."""
@@ -111,9 +125,12 @@ class OfferedPoints(Subject):
         }
         names = {topic.topic_id: topic.name for topic in commit.point.topics}
         offsets = {(names[of], number): at for (of, number), at in commit.point.groups.get(GROUP, {}).items()}
-        point = OfferedPoint(commit.number, time, spans, offsets)
-        if time > simulation.archive.created[f"commits/{commit.number:020}"]:
-            simulation.violate("no restore point lies in the future", self._describe(point))
+        created = simulation.archive.created[f"commits/{commit.number:020}"]
+        point = OfferedPoint(commit.number, min(time, created), spans, offsets, is_misdated=time > created)
+        if point.is_misdated:
+            if not simulation.clocks.may_be_misdated(created):
+                simulation.violate("only a wrong clock dates a point in the future", self._describe(point))
+            return point
         for place in simulation.traffic.list_places():
             if place not in spans:
                 simulation.violate("a restore point has all selected topics", f"{self._describe(point)} lacks {place}")

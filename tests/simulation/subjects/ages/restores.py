@@ -31,7 +31,8 @@ class AgedRestores(Subject):
         The disk is three times as large as the most that the archived Kafka has needed. A small one gets that size
         once the restore is refused.
         """
-        simulation, offered = self.simulation, self.simulation.points.offered
+        simulation = self.simulation
+        offered = [one for one in simulation.points.offered if not one.is_misdated]
         key = Key("MessagingCluster", CLUSTER.namespace, f"rehearsal-{next(self._numbers)}")
         address, second = f"{key.name}.example:9092", int(offered[round((1 - age) * (len(offered) - 1))].time)
         point = [one for one in offered if int(one.time) == second][-1]
