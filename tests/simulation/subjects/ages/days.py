@@ -1,6 +1,7 @@
-"""A day in the life of the archive. Three times a day records arrive and Sluice runs; in between the clock jumps."""
+"""A day in the life of the archive. Two or three times a day records arrive and Sluice runs; in between the clock jumps."""
 
 import random
+from datetime import datetime
 
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.ages.archive import KEEP
@@ -8,8 +9,8 @@ from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR, LEDGER,
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
 DAYS = 3 * KEEP // DAY
-_HOURS = ((8, 8, 8), (8, 8, 8), (4, 12, 8), (11, 5, 8))
-_LONGER = 20
+_HOURS = ((12, 12), (9, 15), (15, 9), (11, 13), (4, 9, 11))
+_LONGER = 120
 """Seconds that each jump adds, so that what is daily is due on each day."""
 _POINT_SECONDS = 120
 """The manual: an Archive is ready with a restore point of the last two minutes."""
@@ -66,11 +67,12 @@ class Days(Subject):
         """``traffic`` seeds the records, the hours, and the details of fault, chore and rehearsal."""
         simulation, chance = self.simulation, random.Random(traffic)  # noqa: S311 - it has to be repeatable
         self.count += 1
-        hours, fault_at, chore_at = chance.choice(_HOURS), chance.randrange(3), chance.randrange(3)
+        hours = chance.choice(_HOURS)
+        fault_at, chore_at = chance.randrange(len(hours)), chance.randrange(len(hours))
         for number, jump in enumerate(hours):
             self._jump(jump * HOUR + _LONGER)
             simulation.traffic.produce(chance)
-            if fault == "outage" and number < 2:
+            if fault == "outage" and number < len(hours) - 1:
                 continue  # neither operator nor writer runs, for longer than Kafka keeps a tombstone
             self._await_point()
             if number == fault_at:
@@ -81,6 +83,7 @@ class Days(Subject):
                 simulation.erasures.erase(simulation.traffic.choose_topic(erase))
         if chore != "slow verification":
             simulation.losses.let_verification_end()
+        self._pass_imminent_expiry()
         simulation.archive.open_anew()
         for subject in (simulation.backups, simulation.erasures, simulation.points, simulation.losses, simulation.replays):
             subject.compare()
@@ -99,18 +102,27 @@ class Days(Subject):
         simulation.loop.jump(seconds)
         simulation.kafka.clean()
 
-    def _await_point(self, promise="the writer takes a restore point within two minutes", seconds=_POINT_SECONDS):
-        """Let the operator make a pass, and the writer commit a point that has all records."""
+    def _pass_imminent_expiry(self):
+        """A rehearsal is compared with the reading before it, so nothing may expire between the two."""
+        last = self.simulation.get_status(ARCHIVE)["retention"]["checkedAt"]
+        if 0 < (left := datetime.fromisoformat(last).timestamp() + DAY + 30 - self.simulation.now) < 300:
+            self._jump(max(left, _POINT_SECONDS))
+            self._await_point()
+
+    def _await_point(self, promise="the Archive has a new restore point within two minutes", seconds=_POINT_SECONDS):
+        """Let the writer commit a point that has all records, and the operator make a pass."""
         simulation, since = self.simulation, self.simulation.now
-        if simulation.archive.wait_until(lambda: self._find_point_time() >= since - 0.001, seconds, 0.5):
+
+        def is_up_to_date():
+            shown = datetime.fromisoformat(simulation.get_status(ARCHIVE)["restorePoint"]).timestamp()
+            if not (simulation.is_ready(ARCHIVE) and 0 <= simulation.now - shown < _POINT_SECONDS):
+                return False
+            return since - 0.001 <= simulation.archive.find_newest_point().time_ms / 1000 <= simulation.now
+
+        if simulation.archive.wait_until(is_up_to_date, seconds, 0.5):
             simulation.traffic.note_archived()
         else:
             simulation.violate(promise, simulation.get_condition(ARCHIVE))
-
-    def _find_point_time(self):
-        """When the newest point was read from Kafka, or 0 if it lies in the future."""
-        time = self.simulation.archive.find_newest_point().time_ms / 1000
-        return time if time <= self.simulation.now else 0
 
     def _cause(self, fault, chance):
         simulation = self.simulation

@@ -13,7 +13,7 @@ HOUR, DAY = 3600, 86_400
 ORDERS, LEDGER, CUSTOMERS = "orders", "ledger", "customers"
 GROUP = "billing"
 _LIVE_KEYS = 4
-_UPDATES = 8
+_UPDATES = 10
 _FIRST_KEYS = 14
 _PADDING = b"." * 400
 """Makes the updates of ``customers`` the largest part of the archive, as those of a changelog are."""
@@ -62,7 +62,7 @@ class AgedTraffic(Subject):
         self.compaction_lag = chance.choice((0, 9 * HOUR, 9 * HOUR))
         compaction = {
             "cleanup.policy": "compact",
-            "delete.retention.ms": write_ms(13 * HOUR),
+            "delete.retention.ms": write_ms(16 * HOUR),
             "min.compaction.lag.ms": write_ms(self.compaction_lag),
         }
         if chance.random() < 0.2:
@@ -78,7 +78,7 @@ class AgedTraffic(Subject):
     def produce(self, chance):
         """The records of some hours. Now and then a long quiet customer is deleted, and a group commits."""
         updates = [(chance.choice(self.keys), None if chance.random() < 0.1 else _PADDING) for _ in range(_UPDATES)]
-        if len(self._quiet_keys) > 1 and chance.random() < 0.4:
+        if len(self._quiet_keys) > 1 and chance.random() < 0.6:
             updates.append((self._quiet_keys.pop(), None))
         self._write(CUSTOMERS, updates)
         if chance.random() < 0.6:
