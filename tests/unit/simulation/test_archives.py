@@ -32,7 +32,7 @@ def test_a_restore_beside_a_long_transaction_has_the_other_topics_and_tells_what
 @pytest.mark.parametrize("error", ["3d", "400d"])
 def test_an_archive_goes_on_and_expires_after_a_clock_that_was_ahead(error):
     with story("archives", 1) as simulation:
-        simulation.clocks.run_on_wrong_clock(error=error)
+        simulation.clocks.run_on_wrong_clock(error=error, seconds=95)
         assert simulation.storage.keep == "3d"
         simulation.expiry.outlive_keep()
 

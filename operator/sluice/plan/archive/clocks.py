@@ -74,10 +74,15 @@ def explain_clock_skew(
     return head.stuck.get(WRITER_CLOCK)
 
 
-def describe_writer_behind(skew_ms: int) -> str:
-    """The writer's own sentence while it doesn't use its node's clock."""
+def describe_writer_skew(skew_ms: int) -> str:
+    """The writer's own sentence while it doesn't use its node's clock, which is ``skew_ms`` ahead or behind."""
+    if skew_ms > 0:
+        return (
+            f"the writer's clock has jumped {_format_skew(skew_ms)} ahead, so restore points pause for up to a minute."
+            " Unless the writer's node was suspended for that long, correct its clock"
+        )
     return (
-        f"the writer's clock is {_format_skew(skew_ms)} behind the archive's last commit, so the writer counts on from"
+        f"the writer's clock is {_format_skew(-skew_ms)} behind the archive's last commit, so the writer counts on from"
         f" that commit's time. {_REMEDY}"
     )
 

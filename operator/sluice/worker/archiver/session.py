@@ -141,7 +141,7 @@ class WriterSession:
                 self.end()
                 return
             waited = {one: one.position.offset for one in progress.partitions.values() if one.is_behind}
-            with_point = is_regular and progress.pending is None
+            with_point = is_regular and progress.pending is None and not clock.may_be_backdating()
             survey = await self._admin.survey(self._assignment, topics, clock.read_ms(), with_point=with_point)
             if with_point:
                 self._patience_ends = time.monotonic() + self._assignment.commit_seconds * _PATIENCE_SHARE

@@ -100,14 +100,14 @@ class WriterClocks(Subject):
         self.simulation.keep(patch.object(clock.WriterClock, "read_ms", note_time))
         self.simulation.contents.correct_times = self._correct_times
 
-    @action(0.8, when=_is_calm, error=("3d", "400d", "10m", "-10m", "-3d"))
-    def run_on_wrong_clock(self, error):
+    @action(0.8, when=_is_calm, error=("3d", "400d", "10m", "-10m", "-3d"), seconds=(25, 95))
+    def run_on_wrong_clock(self, error, seconds):
         simulation, clients = self.simulation, self.simulation.clients
         if not _settle(simulation):
             return
         self._error = to_seconds(error)
         clients.write_batches(ORDERS)
-        simulation.wait(25)
+        simulation.wait(seconds)
         if (ready := simulation.get_condition(ARCHIVE))["reason"] != "ClockSkew":
             simulation.violate("an Archive with a wrong clock isn't ready", ready)
         self._error = 0

@@ -21,6 +21,21 @@ async def await_commits(bench, count):
     await bench.until(lambda: len(bench.archive.commits) >= wanted)
 
 
+@story
+async def test_a_clock_that_jumps_ahead_for_a_moment_is_told_and_dates_nothing(bench, monkeypatch):
+    bench.start()
+    await bench.await_point()
+    set_error(monkeypatch, DAYS)
+    bench.kafka.produce("orders", 0, "meanwhile")
+    await await_commits(bench, 3)
+    assert (bench.archive.head.point, "jumped 3 days ahead" in bench.archive.head.stuck[WRITER_CLOCK]) == (None, True)
+    await bench.check()
+    set_error(monkeypatch, 0)
+    await bench.await_point()
+    assert max(commit.time_ms for commit in bench.archive.commits) <= time.time() * 1000
+    assert not bench.archive.head.stuck
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 @story
 async def test_after_a_clock_that_was_ahead_it_goes_on_and_returns_to_the_present_when_the_operator_agrees(
@@ -29,7 +44,7 @@ async def test_after_a_clock_that_was_ahead_it_goes_on_and_returns_to_the_presen
     bench.start(keep_seconds=DAYS)
     await bench.await_point()
     set_error(monkeypatch, DAYS)
-    await await_commits(bench, 3)
+    await bench.until(lambda: bench.archive.points[-1].time_ms > (time.time() + 86_400) * 1000)
     set_error(monkeypatch, 0)
     if restarts:
         await bench.kill()
