@@ -12,7 +12,7 @@ VAULT = {"address": "https://vault.example:8200", "secretName": "token"}
 @pytest.mark.parametrize(
     "changes",
     [
-        {"lock": "Compliance", "keep": "7y", "verify": {"schedule": "0 3 * * 0"}},
+        {"lock": "Compliance", "keep": "7y", "lateAfter": "1h", "verify": {"schedule": "0 3 * * 0"}},
         {"topics": {"selector": {}}, "encryption": {"vault": VAULT}},
         {"topics": {"prefixes": ["shop."]}, "storage": {"url": "gs://acme/kafka/main/"}, "keep": "24h"},
     ],
@@ -34,6 +34,7 @@ def test_an_archive_is_taken(api: Api, changes: dict[str, object]) -> None:
         ({"encryption": {"secretName": "root", "vault": VAULT}}, "set either secretName or vault"),
         ({"encryption": {"confirmedCopy": "ab", "vault": VAULT}}, "confirmedCopy is for a root key in a Secret"),
         ({"keep": "6m"}, "m means minutes"),
+        ({"lateAfter": "30s"}, "set at least 1m"),
         ({"verify": {"schedule": "weekly"}}, "five fields as in cron"),
     ],
 )
