@@ -21,6 +21,7 @@ from rich.console import Console
 
 from bench.archive.aged_histories import add_aged_histories
 from bench.archive.copies import SIZES, measure_copies, measure_tenfold
+from bench.archive.erasures import measure_erasures
 from bench.archive.faults import USUAL_MIX, run_faults
 from bench.archive.following import measure_following
 from bench.archive.peer import build_peer
@@ -32,10 +33,11 @@ from bench.common import keep_part, print_figures
 from bench.simulation import histories
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "archive.json"
-PARTS: Final = (*COPY_PARTS, "tenfold", "year", "following", "faults", histories.PART)
+PARTS: Final = (*COPY_PARTS, "tenfold", "year", "erasures", "following", "faults", histories.PART)
 """In this order, so that no deletion of a thousand partitions disturbs a comparison."""
 _PARTITIONS: Final = 1000
 _FOLLOWING_SECONDS: Final = 90
+_COMMITS_A_DAY: Final = 96
 
 
 def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace, console: Console) -> dict[str, Any]:
@@ -43,6 +45,9 @@ def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace
     scale, partitions = options.scale, max(10, round(_PARTITIONS * options.scale))
     if part == "year":
         return {"partitions": partitions, "plans": list(map(asdict, asyncio.run(measure_year(servers, partitions))))}
+    if part == "erasures":
+        with servers.make_bucket() as bucket:
+            return asdict(asyncio.run(measure_erasures(servers.s3, bucket, math.ceil(_COMMITS_A_DAY * scale))))
     if part == "following":
         return asdict(asyncio.run(measure_following(servers, partitions, max(20, _FOLLOWING_SECONDS * scale))))
     if part == "faults":

@@ -24,6 +24,7 @@ AT_MOST: Final = {
     "puts_per_minute": 60,
     "worker_rss_mb": 250,
     "plan_year_s": 5,
+    "erasure_growth": 2.5,
     "violations": 0,
     "aged_violations": 0,
 }
@@ -80,6 +81,12 @@ def compute_figures(parts: MeasuredParts) -> dict[str, float]:
         figures["plan_year_s"] = max(plan["planned_s"] for plan in year["plans"] if not plan["added_latency_s"])
         figures["plan_year_remote_s"] = max(plan["planned_s"] for plan in year["plans"] if plan["added_latency_s"])
         figures["grant_year_s"] = max(plan["granted_s"] for plan in year["plans"] if not plan["added_latency_s"])
+    if erasures := parts.get("erasures"):
+        before = sum(erasures["bytes_before"].values())
+        figures["erasure_growth"] = sum(erasures["bytes_after"].values()) / before
+        figures["erasure_peak_growth"] = erasures["peak_bytes"] / before
+        figures["erasure_reads_before"] = erasures["requests_before"]
+        figures["erasure_reads_after"] = erasures["requests_after"]
     if faults := parts.get("faults"):
         figures["faults"] = sum(faults["while_archiving"].values()) + sum(faults["while_restoring"].values())
         figures["violations"] = len(faults["violations"])

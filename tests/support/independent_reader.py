@@ -39,8 +39,11 @@ class IndependentReader:
             for *key_id, key in sealed["keys"]:
                 self.keys[tuple(key_id)] = base64.b64decode(key)
         self.amendments = {"timeline": [], "erased": [], "replaced": [], "expiry": [{"first_commit": 1, "kept": {}}]}
+        amendments = []
         for link in self._read_chain("amendments/"):
-            self.amendments[link["amendment"]["kind"]].append(link["amendment"])
+            amendments = [*link.get("earlier", amendments), link["amendment"]]
+        for amendment in amendments:
+            self.amendments[amendment["kind"]].append(amendment)
         self.commits = self._read_chain("commits/")
 
     def read(self, topic_id: str, partition: int, *, restore: bool = False, commit: int | None = None) -> list[tuple]:
@@ -117,7 +120,7 @@ class IndependentReader:
         number, chunks = commit["number"], _list_chunks(commit)
         for replaced in self.amendments["replaced"]:
             key, listing = tuple(replaced["key"]), replaced["listing"]
-            if number <= replaced["last_commit"]:
+            if number <= replaced["last_commit"] and any(chunk["key"] == key for chunk in chunks):
                 pages = [n for n, last in enumerate(self._open(listing)["pages"]) if number <= last][:1]
                 for page in (self._open(f"{listing}.{n}") for n in pages):
                     listed = [c for of, c in zip(page["commits"], _list_chunks(page), strict=True) if of == number]

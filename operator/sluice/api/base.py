@@ -221,6 +221,7 @@ class ConditionType(StrEnum):
     READABLE = "Readable"
     ERASURES_COMPLETE = "ErasuresComplete"
     KEYS_REPLACED = "KeysReplaced"
+    REPLACED_COPIES_DELETED = "ReplacedCopiesDeleted"
     ARCHIVED = "Archived"
     PLANNED = "Planned"
     SUSPENDED = "Suspended"

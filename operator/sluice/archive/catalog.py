@@ -17,7 +17,7 @@ from sluice.archive.copies import MAX_OFFSET as MAX_OFFSET
 from sluice.archive.copies import PartitionCopies
 from sluice.archive.errors import ArchiveError, DamagedArchiveError, NameTakenError
 from sluice.archive.later_bases import LaterBases
-from sluice.archive.listings import ListingWriter, apply_listing
+from sluice.archive.listings import ListingReader, ListingWriter
 from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, cover_commits
 from sluice.plan.archive.amendments import Amendment, Amendments, ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, DamagedCopy, Gap, KeyId, PartitionId
@@ -91,6 +91,7 @@ class Catalog:
         self.amendment_chain = AmendmentChain(store, archive_id, {})
         self.tree = CommitTree(self.commit_chain)
         self.compaction = CompactionHistory(self)
+        self._listings = ListingReader(self.tree.load)
         self._read_index_keys = read_index_keys
         self._later: list[LaterBases] = []
         self._totals: list[tuple[ArchiveExpiry, CommitSummary]] = []
@@ -136,6 +137,15 @@ class Catalog:
             present = (await self.refresh_amendments()).expiry
             if (expiry := _add_damage(present, damaged)) != present:
                 await self.amendment_chain.append(expiry)
+
+    async def shorten_amendments(self, before: Amendments, after: Amendments) -> None:
+        """Store ``after`` in place of the sum ``before``. Raises `NameTakenError` if others got in between."""
+        async with self._amending:
+            have, erased, replaced = await self.refresh_amendments(), len(before.erased), len(before.replaced)
+            if (have.erased[:erased], have.replaced[:replaced]) != (before.erased, before.replaced):
+                raise NameTakenError("another process has shortened the archive's amendments")
+            have = replace(have, erased=after.erased + have.erased[erased:])
+            await self.amendment_chain.shorten(replace(have, replaced=after.replaced + have.replaced[replaced:]))
 
     async def summarize(self, most: int = 16) -> int:
         """Write up to ``most`` missing summaries, each from 64 objects. Returns how many; if ``most``, call again."""
@@ -271,10 +281,8 @@ class Catalog:
         keys = {key for key in stored if amendments.expiry.first_commit_of(key.topic_id) <= commit.number}
         if keys != stored:
             chunks = [chunk for chunk in chunks if chunk.key in keys]
-        for replaced in amendments.replaced:
-            if replaced.key in keys and commit.number <= replaced.last_commit:
-                chunks = await apply_listing(self.tree.load, replaced.listing, replaced.key, commit.number, chunks)
-                keys = {chunk.key for chunk in chunks}
+        for day in sorted({key[:2] for key in keys} & amendments.replaced_by_day.keys()):
+            chunks = await self._listings.apply(amendments.replaced_by_day[day], commit.number, chunks)
         return chunks
 
     async def first_chunks(self, ranges: OffsetRanges, time_ms: int) -> dict[PartitionId, tuple[Chunk, int]]:

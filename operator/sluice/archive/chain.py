@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.archive.documents import decode_amendment, decode_commit, encode_amendment, encode_commit, require_type
-from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError
+from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, NameTakenError
 from sluice.archive.left_out_objects import add_ways_out
 from sluice.archive.sealing import RESTORE_OBJECT, SealedObjects, parsing
 from sluice.concurrent_tasks import run_concurrently
@@ -145,25 +145,38 @@ class AmendmentChain:
         last = head[0] if head else 0
         total, digest = self.amendments, self._digest
         numbers = range(max(total.count + 1, last - last % FAN_OUT), last + 1)
+        new = []
         for number, link in zip(numbers, await run_concurrently(*map(self.read, numbers)), strict=True):
-            if link.earlier is not None and number > total.count + 1:
-                total = link.earlier
-            elif link.previous != digest:
+            if link.previous != digest and (link.earlier is None or number == total.count + 1):
                 raise refuse_broken_link(amendment_name(number))
-            total, digest = total.add(link.amendment), link.digest
-        self._advance(total, digest)
+            total, digest = link.earlier or total, link.digest  # only the first can have a sum, and it may be shorter
+            new.append(link.amendment)
+        self._advance(total.add(*new), digest)
         return self.amendments
 
     async def append(self, amendment: Amendment) -> Amendments:
         """Add an amendment after those that were read. Raises `NameTakenError` if there are others by now."""
-        total = self.amendments
+        await self._append_to(self.amendments, amendment)
+        return self.amendments
+
+    async def shorten(self, shorter: Amendments) -> None:
+        """Give readers a ``shorter`` sum with the same effect as that of the amendments that were read.
+
+        Readers take a sum only from each 64th amendment, so the expiry is repeated until then. Raises as `append`.
+        """
+        for number in range(shorter.count + 1, shorter.count - shorter.count % FAN_OUT + FAN_OUT + 1):
+            if self.amendments.count != number - 1:
+                raise NameTakenError(f"another process has created {amendment_name(number)}")
+            total = self.amendments if number % FAN_OUT else replace(shorter, count=number - 1)
+            await self._append_to(total, total.expiry)
+
+    async def _append_to(self, total: Amendments, amendment: Amendment) -> None:
         document: dict[str, object] = {"previous": self._digest, "amendment": encode_amendment(amendment)}
         if (total.count + 1) % FAN_OUT == 0:
             earlier: tuple[Amendment, ...] = (*total.timelines, *total.erased, *total.replaced, total.expiry)
             document["earlier"] = [encode_amendment(each) for each in earlier]
         data = await self.objects.create(amendment_name(total.count + 1), document)
         self._advance(total.add(amendment), digest_of(data))
-        return self.amendments
 
     def _advance(self, total: Amendments, digest: str) -> None:
         if total.count > self.amendments.count:  # a concurrent task may be further

@@ -244,8 +244,8 @@ def encode_amendment(amendment: Amendment) -> Document:
             rows = _encode_offsets(ends, topics)
             key = {"salt": salt.hex(), "digest": digest.hex()}
             return {"kind": "erased", "erasure": erasure, **key, "ends": rows, "topics": list(topics)}
-        case ReplacedKey(key_id, listing, last_commit, erasures):
-            where = {"listing": listing, "last_commit": last_commit}
+        case ReplacedKey(key_id, listing, last_commit, erasures, are_packs_deleted):
+            where = {"listing": listing, "last_commit": last_commit, "packs_deleted": are_packs_deleted}
             return {"kind": "replaced", "key": tuple(key_id), **where, "erasures": erasures}
         case ArchiveExpiry():
             return _encode_expiry(amendment)
@@ -286,9 +286,8 @@ def decode_amendment(value: Document, name: str) -> Amendment:
             topic_id, day, number = value["key"]
             key = KeyId(require_type(str, topic_id), require_type(str, day), require_type(int, number))
             erasures = tuple(require_type(str, erasure) for erasure in value["erasures"])
-            return ReplacedKey(
-                key, require_type(str, value["listing"]), require_type(int, value["last_commit"]), erasures
-            )
+            where = require_type(str, value["listing"]), require_type(int, value["last_commit"])
+            return ReplacedKey(key, *where, erasures, require_type(bool, value.get("packs_deleted", False)))
         case "expiry":
             return _decode_expiry(value)
     raise refuse_newer_format(name)

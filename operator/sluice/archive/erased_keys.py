@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import hmac
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import ClassVar
 
 from crc32c import crc32c
 
@@ -26,8 +27,43 @@ from sluice.kafka.records.records import Record, each_record, read_varint, varin
 from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.commits import PartitionId
 
-_Ends = dict[bytes, dict[bytes, list[tuple[str, int]]]]
-"""By salt and digest of a key: its Erasures, each with its end in one partition."""
+_ByDigest = Mapping[bytes, Mapping[bytes, Sequence[ErasedKey]]]
+"""Erased keys by salt and digest."""
+
+
+class _ErasedKeyIndex:
+    """Erased keys, arranged so that a chunk costs the same however many there are."""
+
+    last: ClassVar[_ErasedKeyIndex | None] = None
+
+    def __init__(self, erased: Sequence[ErasedKey]) -> None:
+        self._erased = erased
+        self._by_digest: dict[bytes, dict[bytes, list[ErasedKey]]] = {}
+        self._places: dict[PartitionId, tuple[int, _ByDigest]] = {}
+        for key in erased:
+            self._by_digest.setdefault(key.salt, {}).setdefault(key.digest, []).append(key)
+
+    @classmethod
+    def of(cls, erased: Iterable[ErasedKey]) -> _ErasedKeyIndex:
+        """The index of these keys. That of the last tuple is kept, since readers pass the same for each chunk."""
+        if not isinstance(erased, tuple) or not erased:
+            return cls(list(erased))
+        if cls.last is None or cls.last._erased is not erased:
+            cls.last = cls(erased)
+        return cls.last
+
+    def find(self, place: PartitionId) -> tuple[int, _ByDigest]:
+        """The highest end in a partition, and the keys under the salts that occur there."""
+        if place not in self._places:
+            own = [key for key in self._erased if place in key.ends]
+            by_digest = {key.salt: self._by_digest[key.salt] for key in own}
+            self._places[place] = max((key.ends[place] for key in own), default=0), by_digest
+        return self._places[place]
+
+
+def find_erased_end(place: PartitionId, erased: Iterable[ErasedKey]) -> int:
+    """The offset from which a partition has no erased records."""
+    return _ErasedKeyIndex.of(erased).find(place)[0]
 
 
 def erase_key(erasure: str, key: bytes, ends: Mapping[PartitionId, int]) -> ErasedKey:
@@ -50,19 +86,14 @@ def remove_erased(
     Raises:
         CorruptBatchError: a batch can't be read, so it is unknown whether it has such a record.
     """
-    ends: _Ends = {}
-    last = 0
-    for key in erased:
-        if place in key.ends:
-            ends.setdefault(key.salt, {}).setdefault(key.digest, []).append((key.erasure, key.ends[place]))
-            last = max(last, key.ends[place])
+    last, by_digest = _ErasedKeyIndex.of(erased).find(place)
     if not last:
         return data
     parts: list[memoryview | bytearray] = []
     changed = False
     for batch in split_batches(data, f"partition {place.partition} of the topic with the id {place.topic_id}"):
         if batch.base_offset < last:
-            kept = list(_keep_records(batch, ends, set() if found is None else found))
+            kept = list(_keep_records(batch, place, by_digest, set() if found is None else found))
             if len(kept) < batch.records:
                 changed = True
                 parts += [_rebuild(batch, kept, batch.next_offset)] if kept else []
@@ -79,7 +110,7 @@ def cut_batches(data: memoryview, end: int) -> bytearray:
     return bytearray(data[: -len(last.view)]) + cut
 
 
-def _keep_records(batch: RecordBatch, ends: _Ends, found: set[str]) -> Iterator[Record]:
+def _keep_records(batch: RecordBatch, place: PartitionId, erased: _ByDigest, found: set[str]) -> Iterator[Record]:
     for record in each_record(batch):
         try:
             length, at = read_varint(record.content, 0)
@@ -88,10 +119,10 @@ def _keep_records(batch: RecordBatch, ends: _Ends, found: set[str]) -> Iterator[
         key = record.content[at : at + length]
         if length >= 0 and (
             erasures := [
-                erasure
-                for salt, by_digest in ends.items()
-                for erasure, end in by_digest.get(hmac.digest(salt, key, "sha256"), ())
-                if record.offset < end
+                one.erasure
+                for salt, by_digest in erased.items()
+                for one in by_digest.get(hmac.digest(salt, key, "sha256"), ())
+                if record.offset < one.ends.get(place, 0)
             ]
         ):
             found.update(erasures)

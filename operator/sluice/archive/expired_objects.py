@@ -12,7 +12,6 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
 
 from sluice.archive.batch_deletion import delete_in_batches, list_folder
-from sluice.archive.catalog import Catalog
 from sluice.archive.expired_packs import PackDeletion, delete_expired_packs
 from sluice.archive.store import ObjectStore
 from sluice.plan.archive.expiry import add_days, find_first_needed_day
@@ -45,7 +44,6 @@ async def delete_expired(repository: ArchiveRepository, packs: PackDeletion) -> 
         deletions = (
             delete_expired_packs(catalog, store, add_days(needed, -1), spared, packs),
             *(delete_in_batches(store, _list_numbered(store, folder, first)) for folder in _NUMBERED),
-            delete_in_batches(store, _list_unused_listings(catalog, store)),
         )
         for deletion in deletions:
             async with aclosing(deletion):
@@ -63,12 +61,3 @@ async def _list_numbered(store: ObjectStore, folder: str, end: int) -> AsyncGene
             if int(name[-20:]) >= end:
                 break
             yield name
-
-
-async def _list_unused_listings(catalog: Catalog, store: ObjectStore) -> AsyncGenerator[str | None]:
-    amendments = catalog.amendments
-    used = {
-        r.listing for r in amendments.replaced if r.last_commit >= amendments.expiry.first_commit_of(r.key.topic_id)
-    }
-    async for name in list_folder(store, "listings"):
-        yield None if name.partition(".")[0] in used else name

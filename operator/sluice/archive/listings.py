@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
-from bisect import bisect_left
-from collections.abc import Awaitable, Callable, Sequence
+from bisect import bisect_left, bisect_right
+from collections import OrderedDict
+from collections.abc import Awaitable, Callable, Container, Sequence
 from typing import Final
+from weakref import WeakValueDictionary
 
-from sluice.archive.documents import IndexTable, decode_chunks, encode_chunks, number_rows
+from sluice.archive.documents import IndexTable, decode_chunks, encode_chunks
 from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.sealing import RESTORE_OBJECT, Document, SealedObjects, parsing
+from sluice.plan.archive.amendments import ReplacedKey
 from sluice.plan.archive.commits import Chunk, KeyId
 
 _PAGE_CHUNKS: Final = 1000
+_KEPT_ROWS: Final = 16_000
+"""Rows of pages that a reader keeps decoded: about 6 MB."""
 
 
 class ListingWriter:
@@ -46,20 +52,58 @@ class ListingWriter:
         self._rows = []
 
 
-async def apply_listing(
-    load: Callable[[str], Awaitable[Document]], listing: str, key: KeyId, commit: int, chunks: Sequence[Chunk]
-) -> list[Chunk]:
-    """A commit's chunks, with those of ``key`` replaced."""
-    index = await load(listing)
-    with parsing(listing):
-        (pages,) = number_rows([index["pages"]])
-    listed = []
-    if (number := bisect_left(pages, commit)) < len(pages):
-        page = await load(name := f"{listing}.{number}")
+class ListingReader:
+    """Applies listings to commits. It keeps the objects that it used last, since a page serves many commits."""
+
+    def __init__(self, load: Callable[[str], Awaitable[Document]]) -> None:
+        self._load = load
+        self._kept: OrderedDict[str, Document] = OrderedDict()
+        self._loading: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def apply(self, of_day: Sequence[ReplacedKey], commit: int, chunks: Sequence[Chunk]) -> Sequence[Chunk]:
+        """A commit's chunks, after the replacements of one topic's day."""
+        newest, day = of_day[-1], of_day[-1].key[:2]
+        if len(of_day) > 1 and commit <= newest.last_commit and all(one.key < newest.key for one in of_day[:-1]):
+            # A Job moves all of a day's chunks to one key, so the listings in between rarely matter.
+            keys, listed = {c.key for c in chunks if c.key[:2] == day}, await self._list(newest.listing, commit)
+            if (replaced := _exchange(chunks, keys, listed)) is not None:
+                return replaced
+        for one in of_day:
+            if commit <= one.last_commit and any(chunk.key == one.key for chunk in chunks):
+                if (replaced := _exchange(chunks, {one.key}, await self._list(one.listing, commit))) is None:
+                    message = f"the object {one.listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}"
+                    raise DamagedArchiveError(message, one.listing)
+                chunks = replaced
+        return chunks
+
+    async def _list(self, listing: str, commit: int) -> list[Chunk]:
+        index = await self._get(listing)
+        with parsing(listing):
+            if (number := bisect_left(index["pages"], commit)) == len(index["pages"]):
+                return []
+        page = await self._get(name := f"{listing}.{number}")
         with parsing(name):
-            rows = [row for of, row in zip(page["commits"], page["chunks"], strict=True) if of == commit]
-            listed = decode_chunks(page, rows)
-    offsets = [(chunk.place, chunk.first, chunk.end, chunk.base) for chunk in chunks if chunk.key == key]
+            commits = page["commits"]
+            return decode_chunks(page, page["chunks"][bisect_left(commits, commit) : bisect_right(commits, commit)])
+
+    async def _get(self, name: str) -> Document:
+        async with self._loading.setdefault(name, asyncio.Lock()):  # commits that are read side by side share a page
+            if name not in self._kept:
+                self._kept[name] = await self._load(name)
+                while len(self._kept) > 2 and sum(map(_weigh, self._kept.values())) > _KEPT_ROWS:
+                    self._kept.popitem(last=False)
+            self._kept.move_to_end(name)
+            return self._kept[name]
+
+
+def _weigh(document: Document) -> int:
+    return 50 + len(document.get("chunks", ())) + len(document.get("pages", ())) // 10
+
+
+def _exchange(chunks: Sequence[Chunk], keys: Container[KeyId], listed: Sequence[Chunk]) -> list[Chunk] | None:
+    """The chunks with the ``listed`` ones in place of those of these keys, or None if their offsets differ."""
+    offsets = [(chunk.place, chunk.first, chunk.end, chunk.base) for chunk in chunks if chunk.key in keys]
     if offsets != [(chunk.place, chunk.first, chunk.end, chunk.base) for chunk in listed]:
-        raise DamagedArchiveError(f"the object {listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}", listing)
-    return [listed.pop(0) if chunk.key == key else chunk for chunk in chunks]
+        return None
+    new = iter(listed)
+    return [next(new) if chunk.key in keys else chunk for chunk in chunks]

@@ -6,19 +6,27 @@ anywhere and run again.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Mapping
+from contextlib import aclosing
+from itertools import groupby
 from typing import Any, Final
 
-from sluice.archive.erased_keys import remove_erased
+from sluice.archive.chain import FAN_OUT
+from sluice.archive.damage import has_sound_copy
+from sluice.archive.erased_keys import find_erased_end, remove_erased
 from sluice.archive.errors import DamagedArchiveError, NameTakenError
 from sluice.archive.packs import PackBuilder, describe_chunk
 from sluice.archive.repository import ArchiveRepository
+from sluice.archive.stored_chunks import read_stored_chunks
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.amendments import ErasedKey, ReplacedKey
-from sluice.plan.archive.commits import Chunk, KeyId, PartitionId
+from sluice.plan.archive.commits import Chunk, KeyId, Pack, PartitionId
 
-_ATTEMPTS: Final = 5
+_ATTEMPTS: Final = FAN_OUT + 5
+"""The operator may add 64 amendments in a row."""
+_PACK_CHUNKS: Final = 50_000
+"""A pack of small chunks is closed early, since their descriptions take more memory than their records."""
 
 
 async def remove_erased_records(
@@ -28,7 +36,7 @@ async def remove_erased_records(
 
     ``again`` in the result: such records are also in a day that is still open.
     """
-    erased = [repository.catalog.amendments.erased[number] for number in arguments["erasures"]]
+    erased = tuple(repository.catalog.amendments.erased[number] for number in arguments["erasures"])
     topic_ids, again = sorted({place.topic_id for key in erased for place in key.ends}), False
     for done, topic_id in enumerate(topic_ids):
         spans = await _find_erased_days(repository, topic_id, erased)
@@ -37,9 +45,9 @@ async def remove_erased_records(
             oldest = next((t.first_day for t in await repository.catalog.topics() if t.topic_id == topic_id), "")
             own = [key.erasure for key in erased if any(place.topic_id == topic_id for place in key.ends)]
             spans.update(("", oldest or arguments["open_day"], uid) for uid in own)
-        for day in await _list_days(repository, topic_id):
-            if erasures := {uid for first, last, uid in spans if first <= day <= last and day < arguments["open_day"]}:
-                await _rewrite_day(repository, topic_id, day, erasures)
+        closed = [day for day in await _list_days(repository, topic_id) if day < arguments["open_day"]]
+        days = {day: {uid for first, last, uid in spans if first <= day <= last} for day in closed}
+        await _rewrite_days(repository, topic_id, {day: erasures for day, erasures in days.items() if erasures})
         progress(100 * (done + 1) // len(topic_ids))
     return {"again": again}
 
@@ -48,16 +56,14 @@ async def replace_leaked_keys(
     repository: ArchiveRepository, arguments: Mapping[str, Any], progress: Callable[[int], None]
 ) -> dict[str, Any]:
     """Task: write the days from ``first_day`` to ``last_day`` of these ``topic_ids`` again."""
-    days = [
-        (topic_id, day)
-        for topic_id in arguments["topic_ids"]
-        for day in await _list_days(repository, topic_id)
-        if arguments["first_day"] <= day <= arguments["last_day"] and day < arguments["open_day"]
-    ]
-    for done, (topic_id, day) in enumerate(days):
-        await _rewrite_day(repository, topic_id, day, ())
-        progress(100 * (done + 1) // len(days))
-    return {"days": len(days)}
+    count = 0
+    for done, topic_id in enumerate(arguments["topic_ids"]):
+        closed = [day for day in await _list_days(repository, topic_id) if day < arguments["open_day"]]
+        days = [day for day in closed if arguments["first_day"] <= day <= arguments["last_day"]]
+        await _rewrite_days(repository, topic_id, dict.fromkeys(days, ()))
+        count += len(days)
+        progress(100 * (done + 1) // len(arguments["topic_ids"]))
+    return {"days": count}
 
 
 async def _list_days(repository: ArchiveRepository, topic_id: str) -> list[str]:
@@ -65,24 +71,52 @@ async def _list_days(repository: ArchiveRepository, topic_id: str) -> list[str]:
 
 
 async def _find_erased_days(
-    repository: ArchiveRepository, topic_id: str, erased: Sequence[ErasedKey]
+    repository: ArchiveRepository, topic_id: str, erased: tuple[ErasedKey, ...]
 ) -> set[tuple[str, str, str]]:
     """First day, last day and Erasure of each span of days whose keys may open an erased record.
 
     A span begins with the partition's chunk before: a writer that died may have left the record in a pack of that day.
+    A day is written again as a whole, so its search ends with the first record.
     """
     spans: set[tuple[str, str, str]] = set()
-    before: dict[PartitionId, str] = {}
-    async for _, chunk in repository.catalog.stored_chunks(topic_id):
-        if keys := [key for key in erased if chunk.first < key.ends.get(chunk.place, 0)]:
-            first = min(before.get(chunk.place, ""), chunk.key.day)
-            _, found = _remove_records(chunk, await repository.read_stored(chunk), keys)
-            spans.update((first, chunk.key.day, uid) for uid in found)
-        before[chunk.place] = chunk.key.day
+    found_days: set[str] = set()
+    first_days: dict[Chunk, str] = {}
+
+    async def list_unknown() -> AsyncGenerator[tuple[int, Chunk]]:
+        before: dict[PartitionId, str] = {}
+        async for commit, chunk in repository.catalog.stored_chunks(topic_id):
+            first = min(before.get(chunk.place, ""), day := chunk.key.day)
+            before[chunk.place] = day
+            if chunk.first < find_erased_end(chunk.place, erased) and (first < day or day not in found_days):
+                first_days[chunk] = first
+                yield commit, chunk
+
+    async with aclosing(read_stored_chunks(repository, list_unknown())) as chunks:
+        async for commit, chunk, data in chunks:
+            first, day = first_days.pop(chunk), chunk.key.day
+            if first == day and day in found_days:
+                continue
+            if isinstance(data, DamagedArchiveError):
+                await _require_other_copy(repository, commit, chunk, data)
+                found = {
+                    key.erasure for key in erased if chunk.first < key.ends.get(chunk.place, 0)
+                }  # it may have them
+            else:
+                found = _remove_records(chunk, data, erased)[1]
+            spans.update((first, day, uid) for uid in found)
+            found_days.update([day] if found else ())
     return spans
 
 
-def _remove_records(chunk: Chunk, data: memoryview, erased: Sequence[ErasedKey]) -> tuple[memoryview, set[str]]:
+async def _require_other_copy(
+    repository: ArchiveRepository, commit: int, chunk: Chunk, damage: DamagedArchiveError
+) -> None:
+    """Raise a chunk's damage, unless readers have another copy. Without its key, putting it back would be no help."""
+    if not await has_sound_copy(repository.catalog, commit, chunk):
+        raise damage
+
+
+def _remove_records(chunk: Chunk, data: memoryview, erased: tuple[ErasedKey, ...]) -> tuple[memoryview, set[str]]:
     """A chunk's batches without erased records, and the Erasures that had any."""
     found: set[str] = set()
     try:
@@ -94,45 +128,72 @@ def _remove_records(chunk: Chunk, data: memoryview, erased: Sequence[ErasedKey])
         ) from error
 
 
-async def _rewrite_day(repository: ArchiveRepository, topic_id: str, day: str, erasures: Collection[str]) -> None:
-    """Replace all keys of a day with a new one. Those without chunks too: they may open packs that no commit names."""
-    keyrings, replaced = repository.keyrings, {each.key for each in repository.catalog.amendments.replaced}
-    present = await keyrings.list_keys([topic_id], day, day)
-    new = (await keyrings.replace(present[-1:]))[present[-1]]
-    for old in present:
-        if old not in replaced:
-            await _rewrite_key(repository, old, new, set(erasures))
+async def _rewrite_days(repository: ArchiveRepository, topic_id: str, days: Mapping[str, Collection[str]]) -> None:
+    """Replace all keys of each day with a new one, for these Erasures.
+
+    Keys without chunks are replaced too: they may open packs that no commit names. More and more days get their new
+    keys together: each change writes a month's whole keyring, but a Job that keeps failing must not pile up keys.
+    """
+    keyrings, at_once = repository.keyrings, 1
+    wanted = [key for key in await keyrings.list_keys([topic_id]) if key.day in days] if days else []
+    by_day = [list(keys) for _, keys in groupby(wanted, lambda key: key.day)]
+    while some := by_day[:at_once]:
+        successors = await keyrings.replace(keys[-1] for keys in some)
+        for keys in some:
+            erasures = set(days[keys[0].day])
+            for old in keys:
+                await _rewrite_key(repository, old, successors[keys[-1]], erasures)
+        by_day, at_once = by_day[at_once:], 2 * at_once
 
 
 async def _rewrite_key(repository: ArchiveRepository, old: KeyId, new: KeyId, erasures: set[str]) -> None:
+    """Write a key's chunks again, unless that is done. The Erasures that had records are added to ``erasures``."""
     catalog, archive_id = repository.catalog, repository.identity.archive_id
     await catalog.refresh()
+    if await _is_replaced(repository, old):
+        return
     last, secret = catalog.head.number if catalog.head else 0, (await repository.keyrings.get([new]))[new]
-    listing, pack, commits = catalog.begin_listing(), PackBuilder(archive_id, old.day), list[int]()
+    listing, pack = catalog.begin_listing(), PackBuilder(archive_id, old.day)
+    rows: list[tuple[int, Chunk | None]] = []  # the commit of each chunk, and the chunk if it isn't in the pack
+    erased, has_chunks = catalog.amendments.erased, False
 
     async def upload() -> None:
-        for commit, chunk in zip(commits, await pack.upload(repository.store), strict=True):
-            await listing.add(commit, chunk)
+        uploaded = iter(await pack.upload(repository.store) if len(pack) else ())
+        for commit, damaged in rows:
+            await listing.add(commit, damaged or next(uploaded))
 
-    async for commit, chunk in catalog.stored_chunks(old.topic_id, old, as_of=last):
-        data, found = _remove_records(chunk, await repository.read_stored(chunk), catalog.amendments.erased)
-        erasures |= found
-        records = sum(batch.records for batch in split_batches(data, "a batch")) if found else chunk.records
-        offsets = {"first": chunk.first, "end": chunk.end, "records": records, "epoch": chunk.epoch}
-        pack.add(
-            [data], new, secret, place=chunk.place, min_ms=chunk.min_ms, max_ms=chunk.max_ms, base=chunk.base, **offsets
-        )
-        commits.append(commit)
-        if pack.full:
-            await upload()
-            pack, commits = PackBuilder(archive_id, old.day), []
-    if commits:
-        await upload()
-    amendment = ReplacedKey(old, await listing.finish(), last, tuple(sorted(erasures)))
+    async with aclosing(read_stored_chunks(repository, catalog.stored_chunks(old.topic_id, old, as_of=last))) as chunks:
+        async for commit, chunk, stored in chunks:
+            has_chunks = True
+            if isinstance(stored, DamagedArchiveError):
+                await _require_other_copy(repository, commit, chunk, stored)
+                # It has to stay unreadable, so that readers go on to the other copy. A listing owns all its packs.
+                rows.append((commit, chunk._replace(key=new, pack=Pack(f"packs/{old.day}/damaged", None, 0, b""))))
+                continue
+            data, found = _remove_records(chunk, stored, erased)
+            erasures |= found
+            records = sum(batch.records for batch in split_batches(data, "a batch")) if found else chunk.records
+            offsets = {"first": chunk.first, "end": chunk.end, "records": records, "epoch": chunk.epoch}
+            times = {"min_ms": chunk.min_ms, "max_ms": chunk.max_ms}
+            pack.add([data], new, secret, place=chunk.place, base=chunk.base, **offsets, **times)
+            rows.append((commit, None))
+            if pack.full or len(pack) >= _PACK_CHUNKS:
+                await upload()
+                pack, rows = PackBuilder(archive_id, old.day, pack), []
+    await upload()
+    where = (await listing.finish(), last) if has_chunks else ("", 0)
     for left in reversed(range(_ATTEMPTS)):
+        await catalog.refresh_amendments()
         try:
-            await catalog.amend(amendment)
+            if not await _is_replaced(repository, old):  # a pod that Kubernetes has lost may run beside its successor
+                await catalog.amendment_chain.append(ReplacedKey(old, *where, tuple(sorted(erasures))))
             return
         except NameTakenError:  # the operator has added one at the same moment
             if not left:
                 raise
+
+
+async def _is_replaced(repository: ArchiveRepository, key: KeyId) -> bool:
+    """Whether an amendment replaces a key. That may be forgotten once the key has left the keyrings."""
+    is_named = any(one.key == key for one in repository.catalog.amendments.replaced)
+    return is_named or not await repository.keyrings.find_present([key])

@@ -37,6 +37,31 @@ def test_an_archive_goes_on_and_expires_after_a_clock_that_was_ahead(error):
         simulation.expiry.outlive_keep()
 
 
+def test_a_topic_that_is_written_again_night_after_night_has_one_copy_in_the_end():
+    with story("archives", 2) as simulation:
+        assert not simulation.storage.is_locked
+        simulation.clients.produce(name="orders", kind="plain", age="0s", then=12)
+        for _ in range(2):
+            simulation.expiry.replace_keys(keys="topic orders", then=12)
+            simulation.expiry.pass_days(days=1)
+        simulation.expiry.pass_days(days=2)
+        assert len([name for name in simulation.storage.bucket.objects if name.startswith("listings/")]) == 2
+
+
+def test_a_verification_that_takes_longer_than_keep_finds_a_sound_archive():
+    with story("archives", 1) as simulation:
+        assert simulation.storage.keep == "3d"
+        simulation.clients.produce(name="orders", kind="plain", age="0s", then=12)
+        simulation.expiry.pass_days(days=2)
+        simulation.storage.verify(then=12)
+        simulation.expiry.erase(name="orders")
+        simulation.expiry.pass_days(days=4)
+        assert "completionTime" not in simulation.get_status(ARCHIVE)["verification"]
+        simulation.faults.heal()
+        simulation.wait(20)
+        assert simulation.get_condition(ARCHIVE, "Verified").get("status") == "True", simulation.get_status(ARCHIVE)
+
+
 def test_an_erasure_hides_archived_records_that_an_unclean_election_has_lost():
     with story("archives", 1) as simulation:
         for then in (0, 0, 12):

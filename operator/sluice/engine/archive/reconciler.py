@@ -18,6 +18,7 @@ from sluice.engine.archive.locks import LockStep
 from sluice.engine.archive.older_points import OlderPointsStep
 from sluice.engine.archive.read_check import ReadCheckStep
 from sluice.engine.archive.repairs import follow_repairs
+from sluice.engine.archive.replaced_objects import ReplacedObjectsStep
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.archive.status import ArchiveGaps, ArchiveStatusWriter, measure_restore_point
 from sluice.engine.archive.verification import verify_archive
@@ -77,6 +78,7 @@ class ArchiveReconciler:
             LeakedKeysStep(),
             ExpiryStep(),
             self._older_points,  # again, so that the status never offers a point that has just expired
+            ReplacedObjectsStep(),
             LockStep(),
         )
 

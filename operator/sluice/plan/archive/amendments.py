@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from sluice.plan.archive.commits import DamagedCopy, KeyId, PartitionId
 
@@ -35,13 +36,15 @@ class ReplacedKey:
     """The chunks of ``key`` in commits up to ``last_commit`` were written again under another key.
 
     The object ``listing`` has a new chunk for each of them, with the same offsets and without erased records.
-    ``erasures`` are those of the erased keys that were applied.
+    It is empty if there were none. ``erasures`` are those of the erased keys that were applied.
+    ``are_packs_deleted``: the operator has deleted those of the key's packs that nothing else needed.
     """
 
     key: KeyId
     listing: str
     last_commit: int
     erasures: tuple[str, ...] = ()
+    are_packs_deleted: bool = False
 
 
 @dataclass(frozen=True)
@@ -81,6 +84,15 @@ class Amendments:
     erased: tuple[ErasedKey, ...] = ()
     replaced: tuple[ReplacedKey, ...] = ()
     expiry: ArchiveExpiry = ArchiveExpiry(1)
+
+    @cached_property
+    def replaced_by_day(self) -> Mapping[tuple[str, str], Sequence[ReplacedKey]]:
+        """The replacements that have a listing, in their order, by topic id and day."""
+        found: dict[tuple[str, str], list[ReplacedKey]] = {}
+        for one in self.replaced:
+            if one.listing:
+                found.setdefault(one.key[:2], []).append(one)
+        return found
 
     def add(self, *amendments: Amendment) -> Amendments:
         """The sum with more amendments. Each call copies it, so add many at once."""

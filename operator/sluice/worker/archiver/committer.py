@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
 from sluice.archive.chain import AmendmentChain, CommitChain
-from sluice.archive.erased_keys import remove_erased
+from sluice.archive.erased_keys import find_erased_end, remove_erased
 from sluice.archive.errors import DamagedArchiveError, NameTakenError
 from sluice.archive.packs import PACK_BYTES, PackBuilder
 from sluice.archive.store import ObjectStore, read_clock_ms
@@ -222,7 +222,7 @@ class PackUploads:
             uploaded = self._uploaded.pop() if self._uploaded else None
             self._builder = PackBuilder(self._archive_id, format_key_day(self._clock.read_ms()), uploaded)
         run = held.run
-        if erased := [key for key in self._list_erased() if run.first < key.ends.get(place, 0)]:
+        if run.first < find_erased_end(place, erased := self._list_erased()):
             with suppress(CorruptBatchError):  # it is archived as it is, and the erasure's Job reports it
                 left = remove_erased(memoryview(bytearray().join(run.parts)), place, erased)
                 run.parts, run.records = [left], sum(batch.records for batch in split_batches(left, "a batch"))

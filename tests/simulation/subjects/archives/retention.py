@@ -9,6 +9,7 @@ from sluice.archive.identity import read_identity
 from sluice.archive.keyrings import Keyrings
 from tests.simulation.subject import Subject, action, to_seconds
 from tests.simulation.subjects.archives.clients import CUSTOMERS, KEYS, ORDERS
+from tests.simulation.subjects.archives.replaced_copies import check_replaced_copies
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 
@@ -49,9 +50,23 @@ class ArchiveRetention(Subject):
     def pass_days(self, days):
         """Each day, the operator and the writer have a moment in the morning, and another two hours later."""
         for _ in range(days):
+            before = self._list_listings() if self._may_clean_up() else None
             for hours in (22.01, 2):
                 self.simulation.skip(hours * 3600, looks=1)
                 self.simulation.wait(11)
+        if before and self._list_listings() <= before and days > 1 and self._may_clean_up():
+            self.simulation.run(check_replaced_copies(self.simulation))
+
+    def _list_listings(self):
+        return {name for name in self.simulation.storage.bucket.objects if name.startswith("listings/")}
+
+    def _may_clean_up(self):
+        """The manual: locks and holds keep replaced copies, and so does a Job until it has ended."""
+        simulation, storage = self.simulation, self.simulation.storage
+        if storage.is_locked or storage.is_foreign or self._holds or not _can_work(self):
+            return False
+        conditions = (simulation.get_condition(ARCHIVE, type_) for type_ in ("ErasuresComplete", "KeysReplaced"))
+        return all(condition.get("status", "True") == "True" for condition in conditions)
 
     @action(0.6, when=lambda retention: _can_work(retention) and retention._keep < 5 * _DAY)
     def outlive_keep(self):

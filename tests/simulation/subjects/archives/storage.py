@@ -10,6 +10,7 @@ from unittest.mock import patch
 from sluice.api.objects import Key
 from sluice.archive import access
 from sluice.archive.root_keys import SecretRootKey
+from sluice.archive.verify import _Verifier
 from sluice.engine.runtime import archives
 from sluice.worker.archiver import maintenance, process
 from tests.simulation import processes
@@ -99,6 +100,7 @@ class StorageFaults(Faults):
         bucket, vault = self.simulation.storage.bucket, self.simulation.storage.vault
         bucket.unreachable = bucket.full = bucket.refuses_credentials = vault.sealed = False
         bucket.lost_answers = self.simulation.storage.upload_seconds = 0
+        self.simulation.storage.verifying_until = 0
         self.simulation.kafka.offline.clear()
         self.simulation.storage.spoiled.clear()
 
@@ -115,7 +117,7 @@ class ArchiveStorage(Subject):
 
     name = "storage"
     is_foreign = was_damaged = False
-    upload_seconds = 0
+    upload_seconds = verifying_until = 0
 
     def prepare(self):
         simulation = self.simulation
@@ -130,6 +132,7 @@ class ArchiveStorage(Subject):
         self._deleted, self._breaches = set(), []
         self._numbers = itertools.count(1)
         simulation.keep(decode_once())
+        simulation.keep(patch.object(_Verifier, "_check_commits", self._delay(_Verifier._check_commits)))
         for module in (archives, process, maintenance):
             simulation.keep(patch.object(module, "open_store", self._open_store))
         simulation.keep(patch.object(access, "VaultRootKey", lambda _: self.vault))
@@ -205,7 +208,18 @@ class ArchiveStorage(Subject):
 
     @action(1.5)
     def verify(self):
-        self.simulation.annotate(ARCHIVE, {"sluice.dev/verify": str(next(self._numbers))})
+        """Every other verification takes days, as that of a large archive does, unless the faults are mended."""
+        number = next(self._numbers)
+        self.verifying_until = self.simulation.now + 5 * 86_400 * (number % 2)
+        self.simulation.annotate(ARCHIVE, {"sluice.dev/verify": str(number)})
+
+    def _delay(self, check_commits):
+        async def wait_and_check(verifier):
+            while self.simulation.now < self.verifying_until:  # noqa: ASYNC110 - the clock jumps
+                await asyncio.sleep(3)
+            await check_commits(verifier)
+
+        return wait_and_check
 
     @action(1)
     def select_or_drop_clicks(self):

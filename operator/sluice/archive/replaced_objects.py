@@ -1,0 +1,274 @@
+"""Cleans up after days were written again: shortens the sum of the amendments, and deletes the replaced copies.
+
+Both are generators that yield after a few requests, so that the operator can do them a piece at a time. They can be
+killed anywhere. A copy is deleted only once its key has left the keyrings. That spares what a hold keeps, and what a
+running Job has written but not named yet.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import AsyncGenerator, Collection, Iterable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Final
+
+from sluice.archive.documents import decode_chunks, number_rows
+from sluice.archive.errors import ArchiveKeyError, BucketRefusedError, DamagedArchiveError
+from sluice.archive.sealing import parsing
+from sluice.archive.summaries import CommitSummary, cover_commits
+from sluice.concurrent_tasks import run_concurrently
+from sluice.plan.archive.amendments import Amendments, ReplacedKey
+from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.forgetting import (
+    ListedChunks,
+    forget_erased_keys,
+    has_expired,
+    is_worth_storing,
+    join_replacements,
+    list_awaited,
+    list_last_dropped,
+)
+
+if TYPE_CHECKING:
+    from sluice.archive.repository import ArchiveRepository
+
+_AT_ONCE: Final = 16
+_BATCH: Final = 100
+_LISTED_NAMES: Final = 1000
+_MOST_DAYS: Final = 31
+"""Days whose commits one deletion reads, so that the next night's doesn't wait for a year of them."""
+
+
+@dataclass
+class ReplacedCopies:
+    """An archive at one moment, by which its replaced copies are deleted once no reader can be further behind.
+
+    Attributes:
+        amendments: their sum, with only the listings that readers need.
+        present: the keys that the keyrings had, of the topics with replacements.
+        emptied: listings that readers need only to get to a later one, so that their packs can go.
+        finished: replaced keys whose packs from the writer are deleted, as far as no other topic needs them.
+    """
+
+    amendments: Amendments = field(default_factory=Amendments)
+    present: frozenset[KeyId] = frozenset()
+    emptied: set[str] = field(default_factory=set)
+    finished: set[KeyId] = field(default_factory=set)
+
+
+async def shorten_amendments(
+    repository: ArchiveRepository, copies: ReplacedCopies, removed: Iterable[int], in_kafka: Collection[str]
+) -> AsyncGenerator[None]:
+    """Store a shorter sum of the amendments if that is worthwhile, and fill in ``copies``.
+
+    ``removed`` are the numbers of the erased keys whose days were written again, and ``in_kafka`` Kafka's topic ids.
+    """
+    catalog, before = repository.catalog, repository.catalog.amendments
+    topic_ids = {one.key.topic_id for one in before.replaced}
+    present = frozenset(await repository.keyrings.list_keys(topic_ids) if topic_ids else ())
+    await catalog.refresh()  # so that it has all commits that the replacements name
+    first_days = {topic.topic_id: topic.first_day for topic in await catalog.topics()}
+    kept, emptied = [one for one in before.replaced if not one.listing and one.key in present], set[str]()
+    for of_day in before.replaced_by_day.values():
+        if has_expired(of_day[0].key, first_days):
+            kept += [one for one in of_day if one.key in present]
+        elif len(of_day) == 1:
+            kept += of_day
+        else:
+            listed: dict[str, ListedChunks | None] = {}
+            for at in range(0, len(of_day), _AT_ONCE):
+                await run_concurrently(*(_describe(repository, one.listing, listed) for one in of_day[at:][:_AT_ONCE]))
+                yield
+            if len(listed) < len({one.listing for one in of_day}):  # a verification reports the damage
+                kept += of_day
+                continue
+            kept += (joined := join_replacements(of_day, listed, present))
+            gone = {one.key for one in joined} - present
+            emptied |= {one.listing for one in joined if (chunks := listed[one.listing]) and chunks.key in gone}
+    kept = [
+        one
+        if one.key in present
+        else replace(one, erasures=(), are_packs_deleted=one.are_packs_deleted or one.key in copies.finished)
+        for one in kept
+    ]
+    # With a key manager, Erasures wait for a version of its key instead of former keyrings.
+    dropped = [] if repository.keyrings.root_key.can_destroy else list_last_dropped(before, present)
+    undestroyed = []
+    for month in sorted({one.key.day[:7] for one in dropped}):
+        own = [one for one in dropped if one.key.day[:7] == month]
+        at_once = 1 if repository.store.lock else len(own)  # locks end one after the other
+        while own and await _is_destroyed(repository, own[:at_once]):
+            del own[:at_once]
+            yield
+        undestroyed += own
+    after = replace(before, replaced=(*undestroyed, *kept))
+    useless = await _list_useless(repository, after, set(removed) - list_awaited(after), in_kafka)
+    after = replace(after, erased=forget_erased_keys(after.erased, useless))
+    if is_worth_storing(before, after, first_days):
+        await catalog.shorten_amendments(before, after)
+    unexpired = tuple(one for one in kept if not has_expired(one.key, first_days))
+    copies.amendments = replace(after, count=catalog.amendments.count, replaced=unexpired)
+    copies.present, copies.emptied = present, emptied
+    copies.finished &= {one.key for one in unexpired}
+
+
+async def _describe(repository: ArchiveRepository, listing: str, listed: dict[str, ListedChunks | None]) -> None:
+    """Add a listing to ``listed``, unless it is damaged."""
+    objects = repository.catalog.commit_chain.objects
+    with suppress(DamagedArchiveError):
+        index = objects.open(listing, await objects.require(listing))
+        with parsing(listing):
+            pages = len(index["pages"])
+        listed[listing] = (await _read_page(repository, f"{listing}.{pages - 1}"))[0] if pages else None
+
+
+async def _read_page(repository: ArchiveRepository, name: str) -> tuple[ListedChunks, list[str]]:
+    """The chunks of a listing's page, and the names of their packs."""
+    objects = repository.catalog.commit_chain.objects
+    page = objects.open(name, await objects.require(name))
+    with parsing(name):
+        (chunk,), (commits,) = decode_chunks(page, page["chunks"][-1:]), number_rows([page["commits"]])
+        return ListedChunks(chunk.key, commits[-1]), [pack[0] for pack in page["packs"]]
+
+
+async def _is_destroyed(repository: ArchiveRepository, dropped: Sequence[ReplacedKey]) -> bool:
+    """Whether no former keyring has any of these keys."""
+    with suppress(BucketRefusedError):  # the Erasures report that
+        return await repository.keyrings.destroy_former(one.key for one in dropped) is None
+    return False
+
+
+async def _list_useless(
+    repository: ArchiveRepository, amendments: Amendments, numbers: Iterable[int], in_kafka: Collection[str]
+) -> list[int]:
+    """Those of these erased keys whose offsets have expired, and which the writer can't find in Kafka again."""
+    catalog, keys = repository.catalog, {n: key for n, key in enumerate(amendments.erased) if key.ends}
+    keys = {number: keys[number] for number in numbers if number in keys}
+    commit = await catalog.find_point() if keys else None
+    if commit is None or commit.point is None:
+        return []
+    starts: Mapping[str, Sequence[int]] = {topic.topic_id: topic.starts for topic in commit.point.topics}
+    topic_ids = {place.topic_id for key in keys.values() for place in key.ends}
+    extents = {topic_id: await catalog.extents(topic_id) for topic_id in topic_ids}
+
+    def is_gone(topic_id: str, partition: int, end: int) -> bool:
+        extent, first_offsets = extents[topic_id].get(partition), starts.get(topic_id, ())
+        if extent is not None and extent.covered and extent.start < end:
+            return False
+        return first_offsets[partition] >= end if partition < len(first_offsets) else topic_id not in in_kafka
+
+    return [number for number, key in keys.items() if all(is_gone(*place, end) for place, end in key.ends.items())]
+
+
+async def delete_replaced_copies(repository: ArchiveRepository, copies: ReplacedCopies) -> AsyncGenerator[None]:
+    """Delete the listings that readers no longer need with their packs, and then the replaced packs of the writer."""
+    if repository.catalog.amendments.count < copies.amendments.count:
+        return  # the bucket was put back from a copy
+    needed = {one.listing for one in copies.amendments.replaced} - copies.emptied
+    newest = {key[:2]: key.number for key in sorted(copies.present)}
+    async for listings in _list_listings(repository, needed):
+        lasts = await run_concurrently(*(_read_last_page(repository, names) for names in listings))
+        expired, pages = list[str](), list[str]()
+        for names, last in zip(listings, lasts, strict=True):
+            if last is None:
+                continue
+            if last.last_commit < copies.amendments.expiry.first_commit_of(last.key.topic_id):
+                expired += names  # its packs go with their day
+            # A key that is newer than all present ones wasn't dropped: a Job has made it since.
+            elif last.key not in copies.present and last.key.number < newest.get(last.key[:2], 0):
+                # A pack is locked for keep from when it was written, so until its day has expired.
+                pages += [] if repository.store.lock else names
+        async for _ in _delete_listings(repository, expired, pages, copies.emptied):
+            yield
+        yield
+    dropped = {one.key: one for one in copies.amendments.replaced if one.listing and one.key not in copies.present}
+    due = {key for key, one in dropped.items() if not one.are_packs_deleted and key not in copies.finished}
+    for day in [] if repository.store.lock else sorted({key.day for key in due}, reverse=True)[:_MOST_DAYS]:
+        own = {key for key in due if key.day == day}
+        with suppress(DamagedArchiveError):  # a commit has just expired, or a verification reports it
+            async for _ in _delete_first_copies(repository, copies.amendments, dropped, own):
+                yield
+            copies.finished |= own
+
+
+async def _list_listings(repository: ArchiveRepository, needed: Collection[str]) -> AsyncGenerator[list[list[str]]]:
+    """The names of all objects of each listing that isn't ``needed``, for a few listings at a time."""
+    found: dict[str, list[str]] = {}
+    after = None
+    while names := await repository.store.list("listings", after=after, limit=_LISTED_NAMES, hidden=True):
+        for name in names:
+            if (listing := name.partition(".")[0]) not in needed:
+                if listing not in found and len(found) >= _AT_ONCE:
+                    yield list(found.values())
+                    found = {}
+                found.setdefault(listing, []).append(name)
+        after = names[-1]
+        yield []
+    yield list(found.values())
+
+
+async def _read_last_page(repository: ArchiveRepository, names: Sequence[str]) -> ListedChunks | None:
+    """The last chunks of the listing with these objects. Without pages it counts as expired. None if it is unknown."""
+    pages = {int(digits): name for name in names if (digits := name.partition(".")[2]).isdecimal()}
+    for number in sorted(pages, reverse=True):
+        try:
+            return (await _read_page(repository, pages[number]))[0]
+        except ArchiveKeyError:
+            return None  # a Job has a newer index key
+        except DamagedArchiveError:
+            continue
+    is_named = any(one.listing == names[0].partition(".")[0] for one in repository.catalog.amendments.replaced)
+    return None if is_named else ListedChunks(KeyId("", ""), 0)
+
+
+async def _delete_listings(
+    repository: ArchiveRepository, expired: Sequence[str], replaced: Sequence[str], staying: Collection[str]
+) -> AsyncGenerator[None]:
+    """Delete these objects of listings. The packs of the ``replaced`` ones go first, since nothing else names them."""
+    packs: set[str] = set()
+
+    async def note_packs(page: str) -> None:
+        with suppress(DamagedArchiveError):  # its packs go with their day
+            packs.update((await _read_page(repository, page))[1])
+
+    pages = [name for name in replaced if "." in name]
+    for at in range(0, len(pages), _AT_ONCE):
+        await run_concurrently(*map(note_packs, pages[at:][:_AT_ONCE]))
+        yield
+    for names in (packs, [name for name in (*expired, *replaced) if name.partition(".")[0] not in staying]):
+        async for _ in _delete(repository, names):
+            yield
+
+
+async def _delete_first_copies(
+    repository: ArchiveRepository, amendments: Amendments, dropped: Mapping[KeyId, ReplacedKey], keys: Collection[KeyId]
+) -> AsyncGenerator[None]:
+    """Delete the writer's packs with chunks of these keys, if every byte of them belongs to a ``dropped`` key."""
+
+    def has_chunks(summary: CommitSummary) -> bool:
+        topics = summary.topics
+        return any((t := topics.get(key.topic_id)) and t.first_day <= key.day <= t.last_day for key in keys)
+
+    first = min(amendments.expiry.first_commit_of(key.topic_id) for key in keys)
+    blocks = cover_commits(first, max(dropped[key].last_commit for key in keys))
+    packs: list[str] = []
+    async with aclosing(repository.catalog.tree.walk(blocks, {key.topic_id for key in dropped}, has_chunks)) as commits:
+        async for commit in commits:
+            sizes = Counter[tuple[str, int]]()
+            for chunk in commit.chunks if any(chunk.key in keys for chunk in commit.chunks) else ():
+                if chunk.key in dropped and commit.number <= dropped[chunk.key].last_commit:
+                    sizes[chunk.pack.name, chunk.pack.size] += chunk.size
+            packs += [name for (name, size), replaced in sizes.items() if replaced == size]
+            if commit.number % _AT_ONCE == 0:
+                yield
+    async for _ in _delete(repository, packs):
+        yield
+
+
+async def _delete(repository: ArchiveRepository, names: Iterable[str]) -> AsyncGenerator[None]:
+    """Delete objects in batches. Locked ones stay: the daily expiry deletes and reports the packs of their day."""
+    ordered = sorted(names)
+    for at in range(0, len(ordered), _BATCH):
+        await repository.store.delete_all(ordered[at : at + _BATCH])
+        yield

@@ -1,0 +1,76 @@
+"""Reads many chunks as they were stored: neighbours in one request, and several requests ahead."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncGenerator, AsyncIterable, Sequence
+from typing import Final
+
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.packs import open_chunk
+from sluice.archive.repository import ArchiveRepository
+from sluice.plan.archive.commits import Chunk
+
+_REQUESTS: Final = 8
+_REQUEST_BYTES: Final = 4 * 1024 * 1024
+_REQUEST_CHUNKS: Final = 1000
+_NEAR: Final = 128 * 1024
+"""So many bytes between two chunks cost less than another request."""
+
+_Neighbours = list[tuple[int, Chunk]]
+
+
+async def read_stored_chunks(
+    repository: ArchiveRepository, chunks: AsyncIterable[tuple[int, Chunk]]
+) -> AsyncGenerator[tuple[int, Chunk, memoryview | DamagedArchiveError]]:
+    """Each commit's number and chunk, in their order, with its batches or the reason that they can't be read."""
+    ahead: deque[tuple[_Neighbours, asyncio.Task[Sequence[memoryview | DamagedArchiveError]]]] = deque()
+    requests, has_more = _join_neighbours(chunks), True
+    try:
+        while has_more or ahead:
+            while has_more and len(ahead) < _REQUESTS:
+                some: _Neighbours = await anext(requests, [])
+                if has_more := bool(some):
+                    ahead.append((some, asyncio.create_task(_read(repository, [chunk for _, chunk in some]))))
+            if ahead:
+                some, task = ahead.popleft()
+                for (commit, chunk), data in zip(some, await task, strict=True):
+                    yield commit, chunk, data
+    finally:
+        for _, task in ahead:
+            task.cancel()
+        await asyncio.gather(*(task for _, task in ahead), return_exceptions=True)
+        await requests.aclose()
+
+
+async def _join_neighbours(chunks: AsyncIterable[tuple[int, Chunk]]) -> AsyncGenerator[_Neighbours]:
+    some: _Neighbours = []
+    async for commit, chunk in chunks:
+        if some:
+            first, last = some[0][1], some[-1][1]
+            is_near = chunk.pack == last.pack and 0 <= chunk.at - last.at - last.size <= _NEAR
+            if not is_near or chunk.at + chunk.size - first.at > _REQUEST_BYTES or len(some) >= _REQUEST_CHUNKS:
+                yield some
+                some = []
+        some.append((commit, chunk))
+    if some:
+        yield some
+
+
+async def _read(repository: ArchiveRepository, chunks: Sequence[Chunk]) -> Sequence[memoryview | DamagedArchiveError]:
+    pack, start = chunks[0].pack, chunks[0].at
+    keys = await repository.keyrings.get({chunk.key for chunk in chunks})
+    try:
+        size = chunks[-1].at + chunks[-1].size - start
+        sealed = memoryview(await repository.store.get_range(pack.name, start, size, pack.version))
+    except DamagedArchiveError as error:  # if the pack is only too short, some chunks are intact
+        return [error] if len(chunks) == 1 else [(await _read(repository, [chunk]))[0] for chunk in chunks]
+    opened: list[memoryview | DamagedArchiveError] = []
+    for chunk in chunks:
+        try:
+            part = sealed[chunk.at - start :][: chunk.size]
+            opened.append(open_chunk(repository.identity.archive_id, chunk, keys[chunk.key], part))
+        except DamagedArchiveError as error:
+            opened.append(error)
+    return opened

@@ -1,0 +1,116 @@
+"""The step that cleans up after Erasures and replaced keys, so that an archive doesn't grow by a copy each night."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.archive import ArchiveErasures
+from sluice.api.base import ConditionType
+from sluice.api.objects import Archive, Key
+from sluice.api.reasons import Reason
+from sluice.archive.errors import BucketRefusedError, NameTakenError
+from sluice.archive.replaced_objects import ReplacedCopies, delete_replaced_copies, shorten_amendments
+from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
+
+_READERS_TIME: Final = timedelta(hours=1)
+"""Time for readers to learn of a replacement. Signed URLs last for ten minutes."""
+_PIECES: Final = 60
+"""Most pieces of work in one pass. Each is a few requests side by side, or a batch of deletions."""
+
+
+@dataclass
+class _Cleanup:
+    """A cleanup first shortens the amendments, and deletes from ``due`` on. ``after`` is what it began with."""
+
+    uid: str
+    after: object = None
+    copies: ReplacedCopies = field(default_factory=ReplacedCopies)
+    work: AsyncGenerator[None] | None = None
+    due: datetime | None = None
+    is_over: bool = True
+    refusal: str = ""
+
+
+class ReplacedObjectsStep(ReportingStep[Archive, ArchiveScan]):
+    """Cleans up after each Job that has written days again, and after each day's expiry."""
+
+    conditions = (ConditionType.REPLACED_COPIES_DELETED,)
+
+    def __init__(self) -> None:
+        self._known: dict[Key, _Cleanup] = {}
+
+    async def leave(self, key: Key, resource: Archive | None, why: DepartureReason, /) -> None:
+        """Drop what is remembered about an Archive."""
+        self._known.pop(key, None)
+
+    async def run(self, scan: ArchiveScan, /) -> Reports:
+        """The condition ``ReplacedCopiesDeleted``, only while something prevents that."""
+        archive = scan.archive
+        known = self._known.get(archive.key)
+        if known is None or known.uid != archive.uid:
+            known = self._known[archive.key] = _Cleanup(archive.uid)
+        try:
+            await _advance(scan, known)
+        except BucketRefusedError as error:
+            if known.due is None:
+                raise
+            known.is_over = True
+            known.refusal = (
+                "Sluice can't delete the copies that Erasures or new keys have replaced, so they stay in the bucket."
+                f" Name credentials that may delete in spec.storage.operatorSecretName: {error}"
+            )
+        except NameTakenError:
+            pass  # a Job has added an amendment, so the next pass begins again
+        if not known.refusal:
+            return {}
+        condition = make_condition(self.conditions[0], False, Reason.BUCKET_REFUSED, known.refusal)
+        return {archive.key: StepReport(conditions=[condition])}
+
+
+def _describe_occasion(scan: ArchiveScan) -> object:
+    """A value that changes whenever there may be something new to clean up."""
+    status = scan.archive.status
+    return scan.archive.generation, status.retention, status.erasures, status.key_replacement
+
+
+async def _advance(scan: ArchiveScan, known: _Cleanup) -> None:
+    now, repository = scan.context.clock(), scan.repository
+    for _ in range(_PIECES):
+        if known.is_over:
+            if scan.archive.status.rewriting or known.after == _describe_occasion(scan):
+                return
+            known.due, known.is_over = None, not await _may_have_copies(scan)
+            known.after = _describe_occasion(scan)
+            continue
+        if known.due is not None and known.due - _READERS_TIME <= now < known.due:
+            return
+        work, known.work = known.work, None  # after a failure, the next pass begins this part again
+        if work is None and known.due is None:
+            work = await _begin_shortening(scan, known)
+        work = work or delete_replaced_copies(repository, known.copies)
+        try:
+            await anext(work)
+            known.work = work
+        except StopAsyncIteration:
+            if known.due is None:
+                known.due = scan.context.clock() + _READERS_TIME
+                return
+            known.copies, known.is_over, known.refusal = ReplacedCopies(finished=known.copies.finished), True, ""
+
+
+async def _may_have_copies(scan: ArchiveScan) -> bool:
+    """Listings can outlive the amendments that named them, but an archive without either needs nothing."""
+    amendments, store = scan.repository.catalog.amendments, scan.repository.store
+    return bool(amendments.erased or amendments.replaced or await store.list("listings", limit=1))
+
+
+async def _begin_shortening(scan: ArchiveScan, known: _Cleanup) -> AsyncGenerator[None]:
+    state = scan.archive.status.erasures or ArchiveErasures()
+    removed = set(range(state.done)) - set(state.held)
+    in_kafka = {topic.id for topic in (await scan.admin.describe_topics()).values()} if removed else set()
+    return shorten_amendments(scan.repository, known.copies, removed, in_kafka)
