@@ -205,7 +205,9 @@ class WorkerCredentials:
         now, half = self._context.clock(), self._lifetime / 2
         pair = KeyPair(present.get("user.crt", ""), present.get("user.key", ""))
         facts = inspect_certificate(pair, authority.cert_pem)
-        if facts is None or not facts.trusted or facts.common_name != name or now >= facts.not_after - half:
+        # One that was issued while the operator's clock was ahead would lock the workers out until that date.
+        is_current = facts is not None and facts.not_before <= now < facts.not_after - half
+        if facts is None or not facts.trusted or facts.common_name != name or not is_current:
             pair = issue_certificate(authority, name, (), now, self._lifetime)
             facts = inspect_certificate(pair, authority.cert_pem)
             logger.info("%s: created a client certificate that is valid for %s", name, self._lifetime)

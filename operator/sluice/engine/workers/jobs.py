@@ -288,7 +288,7 @@ class WorkerJobs:
 
     def _is_due(self, key: Key, file: str) -> bool:
         now, last = self._context.clock(), self._checked.get((key, file))
-        if last is not None and now - last < _CHECK_EVERY:
+        if last is not None and abs(now - last) < _CHECK_EVERY:
             return False
         self._checked[key, file] = now
         return True

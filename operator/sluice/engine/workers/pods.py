@@ -95,7 +95,7 @@ class WorkerPods:
         """Check the pods of the Kubernetes Job ``found``; False if all workers had given up, and it was deleted."""
         key, now = workers.owner.key, self._context.clock()
         before = self.last_observation(key)
-        if before.at is not None and now - before.at < _CHECK_EVERY:
+        if before.at is not None and abs(now - before.at) < _CHECK_EVERY:
             return True
         self._observations[key] = replace(before, at=now)
         kube, meta = self._context.kube, found["metadata"]

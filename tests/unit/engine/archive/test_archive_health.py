@@ -4,6 +4,8 @@ from datetime import timedelta
 
 import pytest
 
+from sluice.engine.workers.credentials import WorkerCredentials
+from sluice.kube.pki import make_authority
 from sluice.plan.archive.commits import WRITER_CLOCK, ArchivePosition, PartitionId, TopicAtPoint
 from sluice.plan.times import format_time
 from tests.unit.engine.archive.archives import commit, end_pod, find_jobs, go_on, put_pod, read_topics
@@ -101,6 +103,17 @@ async def test_an_operator_with_a_wrong_clock_is_not_ready_and_still_gives_the_w
     last = await commit(world)
     await go_on(world, archive)
     assert (world.condition(archive)[0], world.status(archive)["lastCommit"]["number"]) == ("True", last.number)
+
+
+async def test_a_certificate_that_was_issued_while_the_operators_clock_was_ahead_is_replaced(world):
+    authority, credentials = make_authority("clients", world.now), WorkerCredentials(world.context)
+    world.now += DAYS
+    early, _ = credentials._ensure_certificate(authority, "writer", {})
+    present = {"user.crt": early.cert_pem, "user.key": early.key_pem}
+    assert credentials._ensure_certificate(authority, "writer", present)[0] == early
+    world.now -= DAYS
+    replaced, due = credentials._ensure_certificate(authority, "writer", present)
+    assert (replaced != early, world.now < due < world.now + DAYS) == (True, True)
 
 
 async def test_a_writer_that_failed_on_a_node_with_a_clock_ahead_is_started_again(world, archive):
