@@ -32,8 +32,8 @@ async def delete_expired(repository: ArchiveRepository, packs: PackDeletion) -> 
     expiry = (await catalog.refresh_amendments()).expiry
     if expiry.first_commit > 1:
         first_days = {topic.topic_id: topic.first_day for topic in await catalog.topics()}
-        first = await catalog.read_commit(expiry.first_commit)  # a wrong clock may have dated it in the future
-        commit_day = format_key_day(min(first.time_ms, (catalog.head or first).time_ms))
+        oldest = await catalog.read_commit(expiry.first_commit)  # a wrong clock may have dated it in the future
+        commit_day = format_key_day(min(oldest.time_ms, (catalog.head or oldest).time_ms))
         needed = find_first_needed_day(commit_day, first_days, expiry.kept)
         limits = {topic_id: min(needed, first_days.get(topic_id) or needed) for topic_id in expiry.kept}
         await keyrings.drop_expired(needed, limits)
