@@ -9,6 +9,7 @@ import sys
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -17,8 +18,10 @@ from confluent_kafka import Consumer, TopicPartition
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice.kafka.errors import KafkaError
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
+from sluice.plan.archive.offset_ranges import join_ranges
+from sluice.plan.archive.repairs import Repair
 from sluice.plan.kafka_types import TopicPartition as Place
-from sluice.worker.archiver.assignment import WriterAssignment
+from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.process import open_bucket
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.errors import ExitCode
@@ -212,3 +215,23 @@ def test_it_names_an_open_transaction_takes_up_more_and_records_groups_and_gaps(
     writers.until(lambda archive: archive.head.positions[going_on].offset == 20, "the rest")
     assert writers.archive.gaps == [Gap(going_on, 10, 15, GapCause.EXPIRED)]
     assert [record[0] for record in asyncio.run(writers.archive.read(going_on))] == [*range(10), *range(15, 20)]
+
+
+def test_a_repair_may_begin_inside_an_aborted_transaction_and_end_inside_a_batch(writers: WriterProcesses) -> None:
+    kafka, topic = writers.kafka, writers.add_topic(1)
+    transaction(kafka, topic, range(10), commit=False)
+    transaction(kafka, topic, range(10, 20), commit=True)
+    writers.start()
+    writers.until(lambda archive: archive.points and archive.points[-1].topics[0].ends == [22], "all records")
+    place, file = PartitionId(writers.ids[topic], 0), writers.folder / "topics"
+    asked = replace(WriterTopics.from_bytes(file.read_bytes()), repairs={place: (Repair(5, 15, 2),)})
+    file.with_suffix(".new").write_bytes(asked.to_bytes())
+    file.with_suffix(".new").replace(file)
+
+    def list_bases(archive: WrittenArchive) -> list[tuple[int, int]]:
+        return join_ranges((one.first, one.end) for commit in archive.commits for one in commit.chunks if one.base)
+
+    writers.until(lambda archive: any(end >= 15 for _, end in list_bases(archive)), "the second copy")
+    assert ([first for first, _ in list_bases(writers.archive)], writers.archive.head.compacted) == ([5], {})
+    first, second = (asyncio.run(writers.archive.read(place, newest_copy=newest)) for newest in (False, True))
+    assert (len(first), second) == (10, first)

@@ -9,8 +9,12 @@ import pytest
 
 from sluice.archive import chain, summaries, verify
 from sluice.archive.catalog import MAX_OFFSET
+from sluice.archive.needed_commits import find_needed_commits
+from sluice.archive.points import assess_topic
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, KeyId, PartitionId
+from sluice.plan.archive.expiry import plan_expiry
+from sluice.plan.archive.stay_limits import StayLimits
 from tests.support.archives import ArchiveBuilder, ArchivedRecord, parse_batches
 from tests.support.independent_reader import IndependentReader
 
@@ -245,3 +249,23 @@ async def test_the_catalog_answers_as_a_list_of_all_chunks_would(seed, monkeypat
         stored = model.commits[repository.catalog.first_commit - 1 :]
         until = stored[: next((at for at, commit in enumerate(stored) if commit.time_ms > time_ms), None)]
         assert await repository.catalog.commit_at(time_ms) == (until[-1] if until else None)
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_an_expiry_that_keeps_the_needed_commits_takes_no_offset_from_a_later_point(seed, monkeypatch):
+    for module in (chain, summaries):
+        monkeypatch.setattr(module, "FAN_OUT", 4)
+    draw = random.Random(seed)  # noqa: S311
+    archive, model = await draw_history(draw, 70)
+    catalog, first = archive.catalog, draw.randint(40, 55)
+    await catalog.summarize(100)
+
+    async def list_lacks():
+        points = [(c.number, topic) for c in model.commits[first - 1 :] if c.point for topic in c.point.topics]
+        return [(found.missing, found.damaged) for found in [await assess_topic(catalog, *each) for each in points]]
+
+    before, needed = await list_lacks(), await find_needed_commits(catalog, first, StayLimits())
+    await catalog.amend(plan_expiry(catalog.amendments.expiry, first, (), needed))
+    assert await list_lacks() == before
+    await catalog.amend(ArchiveExpiry(first))
+    assert await list_lacks() != before, "the history doesn't need what was kept"
