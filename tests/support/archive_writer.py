@@ -93,7 +93,7 @@ class WrittenArchive:
                     (r.offset, r.key, r.value, r.timestamp) for batch in iter(batches.next_batch, None) for r in batch
                 ]
                 assert len(found) == chunk.records
-                found = [record for record in found if record[0] >= chunk.first]
+                found = [record for record in found if chunk.first <= record[0] < chunk.end]
                 if chunk.base:
                     records = sorted([r for r in records if not chunk.first <= r[0] < chunk.end] + found)
                 else:

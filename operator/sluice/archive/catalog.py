@@ -163,6 +163,18 @@ class Catalog:
         """The commits from ``first`` to ``last`` as stored, without amendments."""
         return self.tree.walk(cover_commits(first, last), None, lambda _: True, whole=True)
 
+    async def points(self, first: int, before_ms: int | None = None) -> AsyncGenerator[ArchiveCommit]:
+        """The commits from ``first`` on with a restore point, or with one before ``before_ms``. Times may go back."""
+
+        def is_wanted(time_ms: int | None) -> bool:
+            return time_ms is not None and (before_ms is None or time_ms < before_ms)
+
+        blocks = cover_commits(first, self.head.point_commit if self.head else 0)
+        async with aclosing(self.tree.walk(blocks, None, lambda summary: is_wanted(summary.point_ms))) as commits:
+            async for commit in commits:
+                if commit.point and is_wanted(commit.point.time_ms):
+                    yield commit
+
     async def topics(self) -> list[ArchivedTopic]:
         """All incarnations of all topics in unexpired commits, by name and then oldest first."""
         return sorted((await self._add_up(None)).topics.values(), key=attrgetter("name", "first_commit", "topic_id"))

@@ -57,10 +57,11 @@ class CompactionHistory:
                 earliest = min(earliest, part.first_commit)
                 is_second_copy = part.base or part.first_commit in begun_again
                 read_in = part.last_commit if part.base else part.first_commit
-                if is_second_copy and earliest < read_in and part.records < part.end - part.first:
+                if is_second_copy and earliest < read_in:
                     if (retention := await self.find_delete_retention(topic)) is None:
                         return []
-                    if (await self._read(read_in)).time_ms - (await self._read(earliest)).time_ms > retention:
+                    apart_ms = (await self._read(read_in)).time_ms - (await self._read(earliest)).time_ms
+                    if abs(apart_ms) > retention:  # a wrong clock may have dated the earlier commit in the future
                         gaps.append(Gap(place, part.first, part.end, GapCause.COMPACTED))
         return gaps
 

@@ -66,7 +66,7 @@ class _BackwardSearch:
 
     def enter_or_take(self, block: CommitSummary) -> bool:
         """Whether a block has to be split. Otherwise it is taken as a whole."""
-        began_ms = min((topic.first_ms for topic in block.topics.values()), default=block.latest_ms)
+        began_ms = min((min(t.first_ms, t.last_ms) for t in block.topics.values()), default=block.latest_ms)
         if block.latest_ms - began_ms > _LONGEST_BLOCK_MS and any(self._is_needed(block, p) for p in self.lacking):
             return True
         self.take(block)

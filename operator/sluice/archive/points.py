@@ -36,12 +36,19 @@ class TopicAssessment:
     last_commit: int
 
 
-class PointSpans(NamedTuple):
-    """Times of the oldest restore point, and of those from which on all are whole, and exact too; None if none is."""
+class PointMark(NamedTuple):
+    """A restore point. Only commits tell the order of points, since a writer's clock may have been wrong."""
 
-    oldest_ms: int | None = None
-    whole_ms: int | None = None
-    exact_ms: int | None = None
+    commit: int
+    time_ms: int
+
+
+class PointSpans(NamedTuple):
+    """The oldest restore point, and those from which on all are whole, and exact too; None if none is."""
+
+    oldest: PointMark | None = None
+    whole: PointMark | None = None
+    exact: PointMark | None = None
 
 
 async def assess_topic(catalog: Catalog, commit: int, topic: TopicAtPoint) -> TopicAssessment:
@@ -87,7 +94,9 @@ async def assess_points(catalog: Catalog) -> PointSpans:
             exact_from |= {place: damage.uncopied[-1][1]} if damage.uncopied else {}
     whole = await _find_first_point(catalog, oldest.number, whole_from)
     exact = whole and await _find_first_point(catalog, max(whole.number, exact_commit), exact_from)
-    return PointSpans(*(commit.point.time_ms if commit and commit.point else None for commit in (oldest, whole, exact)))
+    return PointSpans(
+        *(PointMark(c.number, c.point.time_ms) if c and c.point else None for c in (oldest, whole, exact))
+    )
 
 
 async def _is_compacted(catalog: Catalog, topic_id: str, config: Mapping[str, str]) -> bool:

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.archive.chain import commit_name
 from sluice.archive.damage import assess_damage, has_sound_copy
-from sluice.archive.points import PointSpans, assess_points, assess_topic
+from sluice.archive.points import assess_points, assess_topic
 from sluice.archive.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
@@ -47,6 +47,10 @@ async def restore(archive, commit):
 
 async def assess(archive, commit):
     return await assess_topic(archive.catalog, commit.number, commit.point.topics[0])
+
+
+async def find_spans(archive):
+    return [point and point.commit for point in await assess_points(archive.catalog)]
 
 
 async def list_doubts(archive):
@@ -136,7 +140,7 @@ async def test_a_point_whose_first_copies_have_expired_is_filled_from_the_next_b
     found = await assess(archive, point)
     assert (found.missing, found.is_exact, (await assess(archive, later)).is_exact) == ({}, is_exact, True)
     exact = point if is_exact else later
-    assert await assess_points(archive.catalog) == PointSpans(point.time_ms, point.time_ms, exact.time_ms)
+    assert await find_spans(archive) == [point.number, point.number, exact.number]
 
 
 @pytest.mark.parametrize("base_comes_first", [True, False])
@@ -187,7 +191,7 @@ async def test_points_are_whole_from_the_first_one_that_begins_after_what_has_ex
         archive.starts[PLACE] = max(0, number - 3)
         points.append(await pass_week(archive, b"value"))
     await archive.catalog.amend(ArchiveExpiry(3))
-    assert await assess_points(archive.catalog) == PointSpans(points[2].time_ms, *[points[5].time_ms] * 2)
+    assert await find_spans(archive) == [3, 6, 6]
     assert [bool((await assess(archive, point)).missing) for point in points[2:]] == [True] * 3 + [False] * 4
 
 
@@ -196,7 +200,7 @@ async def test_readers_and_the_next_verification_do_without_a_lost_pack_once_its
     commits = [await pass_week(archive, value) for value in (b"a", b"b", b"c")]
     await lose_pack(archive, commits[1])
     assert (await assess(archive, commits[2])).damaged == {0: [(1, 2)]}
-    assert (await assess_points(archive.catalog)).whole_ms is None
+    assert await find_spans(archive) == [1, None, None]
     damage = await assess_damage(archive.catalog, archive.catalog.amendments.expiry.damaged)
     assert list_repairs(damage) == {PLACE: (Repair(1, 2, 2),)}
     assert not await has_sound_copy(archive.catalog, 2, commits[1].chunks[0])
@@ -205,7 +209,7 @@ async def test_readers_and_the_next_verification_do_without_a_lost_pack_once_its
     assert await replay(archive) == [record.offset for record in await restore(archive, commits[2])] == [0, 1, 2]
     assert (await verify_archive(archive.repository)).findings == []
     assert await has_sound_copy(archive.catalog, 2, commits[1].chunks[0])
-    assert await assess_points(archive.catalog) == PointSpans(*[commits[0].time_ms] * 3)
+    assert await find_spans(archive) == [1, 1, 1]
 
 
 async def test_a_repair_of_a_compacted_topic_is_told_to_replays_and_to_older_points():
@@ -216,7 +220,7 @@ async def test_a_repair_of_a_compacted_topic_is_told_to_replays_and_to_older_poi
     assert (await replay(archive), await list_doubts(archive)) == ([0, 2], [(1, 2)])
     assert [(await assess(archive, commit)).is_exact for commit in (commits[2], repaired)] == [False, True]
     assert [record.key for record in await restore(archive, repaired)] == [b"bob"]
-    assert (await assess_points(archive.catalog)).exact_ms == repaired.time_ms
+    assert await find_spans(archive) == [1, 1, repaired.number]
 
 
 async def test_records_that_kafka_has_lost_stay_damaged_though_their_offsets_have_others_now():

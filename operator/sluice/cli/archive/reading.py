@@ -15,7 +15,8 @@ from rich.table import Table
 
 from sluice.api.duration import milliseconds
 from sluice.archive.catalog import MAX_OFFSET, OffsetRanges, PartitionExtent
-from sluice.archive.points import assess_points
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.points import PointSpans, assess_points
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.summaries import ArchivedTopic
 from sluice.browse.reading import build_record
@@ -124,18 +125,19 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
             oldest = _write_time((await catalog.read_commit(first)).time_ms)
             code = print_note(f"the restore points before {oldest} have expired", INCOMPLETE)
         first = max(first, before.number if before else 0)
-    spans = await assess_points(catalog)
-    async with aclosing(catalog.commits(first, catalog.head.point_commit if catalog.head else 0)) as commits:
+    try:
+        spans = await assess_points(catalog)
+    except DamagedArchiveError as error:  # the points before a lost commit are still of use
+        spans, code = PointSpans(), print_note(f"Sluice can't tell which points are whole: {error}", INCOMPLETE)
+    async with aclosing(catalog.points(first, end.time_ms)) as commits:
         async for commit in commits:
             if (point := commit.point) is None or (start.time_ms is not None and point.time_ms < start.time_ms):
                 continue
-            if end.time_ms is not None and point.time_ms >= end.time_ms:
-                break
             at, listed = _write_time(point.time_ms), listed + 1
             facts = {"commit": commit.number, "timeline": commit.timeline, "kafkaId": commit.kafka_id}
             facts |= {"topics": len(point.topics), "groups": len(point.groups)}
             text = " ".join([at, *(f"{name}={value}" for name, value in facts.items())])
-            is_whole, is_exact = (since is not None and since <= point.time_ms for since in spans[1:])
+            is_whole, is_exact = (since is not None and since.commit <= commit.number for since in spans[1:])
             text += "" if is_exact else " (not exact for compacted topics)" if is_whole else " (may lack records)"
             entry = {"time": at, **facts, "whole": is_whole, "exact": is_exact}
             print(format_entry(entry, output) if output else text)

@@ -58,15 +58,15 @@ class OlderPointsStep:
         archive, catalog = scan.archive, scan.found.catalog
         state, spans = self._known.get(archive.key, (None, PointSpans()))
         # Until one point is exact, each new one may be the first.
-        waits_for = archive.status.last_commit if spans.exact_ms is None else None
+        waits_for = archive.status.last_commit if spans.exact is None else None
         if state != (present := (scan.found.identity, catalog.amendments.count, scan.damage, waits_for)):
             try:
                 spans = await assess_points(catalog)
             except DamagedArchiveError:  # the status then promises nothing, and a verification names the object
                 spans = PointSpans()
             self._known[archive.key] = present, spans
-        times = dict(zip(("oldest", "wholeSince", "exactSince"), spans, strict=True))
-        wanted = {name: None if time_ms is None else format_ms(time_ms) for name, time_ms in times.items()}
+        points = dict(zip(("oldest", "wholeSince", "exactSince"), spans, strict=True))
+        wanted = {name: None if point is None else format_ms(point.time_ms) for name, point in points.items()}
         stored = archive.status.older_points.manifest() if archive.status.older_points else {}
         if any(stored.get(name) != time for name, time in wanted.items()):
-            await scan.store({"olderPoints": wanted if spans.oldest_ms is not None else None})
+            await scan.store({"olderPoints": wanted if spans.oldest is not None else None})

@@ -85,7 +85,13 @@ class Days(Subject):
             simulation.losses.let_verification_end()
         self._pass_imminent_expiry()
         simulation.archive.open_anew()
-        for subject in (simulation.backups, simulation.erasures, simulation.points, simulation.losses, simulation.replays):
+        for subject in (
+            simulation.backups,
+            simulation.erasures,
+            simulation.points,
+            simulation.losses,
+            simulation.replays,
+        ):
             subject.compare()
         if rehearsal == "replay":
             simulation.replays.replay(chance.choice((*simulation.traffic.names, CUSTOMERS)))

@@ -201,6 +201,20 @@ async def test_points_that_lack_records_or_are_not_exact_are_marked(archive):
     assert [(point["whole"], point["exact"]) for point in points] == [(False, False), (True, False), (True, True)]
 
 
+async def test_a_point_that_a_wrong_clock_dated_in_the_future_is_not_exact_for_that_and_hides_no_later_one(archive):
+    orders = archive.add_topic("orders", config={"cleanup.policy": "compact"})
+    archive.append(orders, 0, [b"value"])
+    for jump_ms in (0, 30 * 86_400_000, -30 * 86_400_000):
+        archive.now_ms += jump_ms
+        if jump_ms < 0:
+            archive.copy_base(orders, 0, 0, 1)
+        await archive.commit(point=True)
+    await archive.catalog.amend(ArchiveExpiry(2))
+    for flags, expected in (("", [(2, False), (3, True)]), (" --to 2027-01-02", [(3, True)])):
+        points = map(json.loads, (await run(f"--points --json{flags}")).stdout.splitlines())
+        assert [(point["commit"], point["exact"]) for point in points] == expected
+
+
 async def test_a_base_that_may_lack_the_tombstones_of_earlier_records_is_told(archive):
     orders = archive.add_topic("orders", config={"cleanup.policy": "compact,delete"})
     archive.append(orders, 0, [(b"ann", b"1"), (b"bob", b"1"), (b"ann", None), (b"eve", b"1")])
