@@ -37,7 +37,7 @@ PARTS: Final = (*COPY_PARTS, "tenfold", "year", "erasures", "following", "faults
 """In this order, so that no deletion of a thousand partitions disturbs a comparison."""
 _PARTITIONS: Final = 1000
 _FOLLOWING_SECONDS: Final = 90
-_COMMITS_A_DAY: Final = 96
+_COMMITS_A_DAY: Final = 24
 
 
 def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace, console: Console) -> dict[str, Any]:

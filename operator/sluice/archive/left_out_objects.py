@@ -39,9 +39,10 @@ def add_ways_out(error: ArchiveError, name: str) -> None:
     """Make ``error`` say how to go on without the object ``name``, which keeps the archive from being opened."""
     error.blocking_object = name
     error.args = (
-        f"{error}. If there is no copy, or somebody else has added {name}, delete it; if it is locked, copy the prefix"
-        " without it, and set spec.storage.url to the copy. Restores and archive read can also do without it: name it"
-        f" in spec.restoreFrom.allowMissing or --allow-missing. But {_LOSSES[name.partition('/')[0]]}",
+        f"{error}. If there is no copy, or somebody else has added {name}, move it out of the prefix; if it is locked,"
+        " copy the prefix without it, and set spec.storage.url to the copy. Restores and archive read can also do"
+        " without it: name it in spec.restoreFrom.allowMissing or --allow-missing. But"
+        f" {_LOSSES[name.partition('/')[0]]}",
     )
 
 

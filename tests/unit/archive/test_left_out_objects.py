@@ -49,7 +49,7 @@ async def test_an_added_object_is_named_with_both_ways_out_and_both_work(name, c
     archive = await make_archive(make_root())
     copy = MemoryBucket(objects=dict(archive.bucket.objects))
     archive.bucket.overwrite(name, CONTENTS[contents])
-    with pytest.raises(ArchiveError, match=f"added {name}, delete it; if it is locked, copy the prefix .*allowMissing"):
+    with pytest.raises(ArchiveError, match=f"added {name}, move it out .* locked, copy the prefix .*allowMissing"):
         await read_values(archive, f"commits/{5:020}", "keys/", "commits/", "amendments/", "summaries/")
     assert await read_values(archive, name) == ([b"stays"], (name,))
     assert await read_values(archive, store=copy.open()) == ([b"stays"], ())

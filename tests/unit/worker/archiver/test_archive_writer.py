@@ -287,7 +287,7 @@ async def test_it_names_the_way_out_if_something_else_has_the_name_of_its_next_c
             bench.bucket.overwrite(name, b"junk")
 
     bench.bucket.before = add_junk
-    with pytest.raises(RefusedError, match=r"somebody else has added commits/\d+, delete it; if it is locked, copy"):
+    with pytest.raises(RefusedError, match=r"somebody else has added commits/\d+, move it out of the prefix; if"):
         await running
 
 
