@@ -18,6 +18,7 @@ from sluice.engine.restore.coverage import find_entry_for_holes, read_coverage
 from sluice.engine.restore.disks import check_room
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import add_tiered_storage, find_lifted_settings, require_empty_targets
+from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.topic_policies import approvals_for, find_at_most_once_topics
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
@@ -94,8 +95,9 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
         TopicLifetime(t.first_commit, t.last_commit, t.timeline, t.name, t.topic_id) for t in await catalog.topics()
     ]
     other_ids = find_other_ids(lifetimes, catalog.amendments.timelines)
+    held = all_held_topics(context.index).within(cluster.key)
     plan = frozen_plan.make_restore_plan(
-        archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, other_ids
+        archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, other_ids, held
     )
     plan = replace(
         plan,

@@ -217,8 +217,12 @@ def make_restore_plan(
     journal: Collection[str],
     coverage: Mapping[str, TopicCoverage],
     other_ids: Mapping[str, tuple[str, ...]],
+    held: Collection[str],
 ) -> RestorePlan:
-    """Plan the restore of the ``chosen`` point. ``coverage`` is by topic id, for the topics of `choose_topics`."""
+    """Plan the restore of the ``chosen`` point. ``coverage`` is by topic id, for the topics of `choose_topics`.
+
+    Topics that are ``held`` in the new cluster keep their superseded records.
+    """
     latest = {topic.name: topic for topic in newest.point.topics}
     at_point = choose_topics(chosen.point, newest.point, journal)
     topics = [
@@ -236,6 +240,7 @@ def make_restore_plan(
             ),
             topic,
             coverage[topic.topic_id].archived,
+            is_held=topic.name in held,
         )
         for topic in at_point
     ]
@@ -295,9 +300,11 @@ def describe_holes(holes: Iterable[ArchiveHole]) -> str:
     return join_some([f"{hole.first} to {hole.end - 1} of {hole.topic}-{hole.partition}" for hole in holes])
 
 
-def _add_sizes(topic: RestoredTopic, at_point: TopicAtPoint, archived: Mapping[int, ArchivedBytes]) -> RestoredTopic:
+def _add_sizes(
+    topic: RestoredTopic, at_point: TopicAtPoint, archived: Mapping[int, ArchivedBytes], *, is_held: bool
+) -> RestoredTopic:
     sizes, is_estimated = expect_sizes(
-        at_point, archived, is_compacted=topic.is_compacted, was_tiered=topic.had_tiered_storage
+        at_point, archived, is_compacted=topic.is_compacted and not is_held, was_tiered=topic.had_tiered_storage
     )
     archived_bytes = sum(one.size for one in archived.values())
     return replace(topic, sizes=sizes, is_size_estimated=is_estimated, archived_bytes=archived_bytes)

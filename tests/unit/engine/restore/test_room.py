@@ -142,3 +142,18 @@ async def test_a_tiered_topic_has_to_fit_on_the_disks_of_a_kafka_without_tiered_
     warnings = (await advance(world))["warnings"]
     assert warnings[0].startswith("topic history had tiered storage, which this Kafka refuses")
     assert read_records(world.kafka, "history") == read_records(lost, "history")
+
+
+@story
+async def test_a_compacted_topic_that_is_held_in_the_new_cluster_counts_with_its_history(world):
+    add_compacted_topic(world.kafka)
+    await archive_kafka(world)
+    world.kafka.produce("state", 0, NewRecord(b"key", b"last"))
+    await archive_kafka(world)
+    world.kafka.clean()
+    await archive_kafka(world)
+    await lose_everything(world)
+    world.put("RetentionHold", "case", {"topics": ["state"], "reason": "a case"})
+    restore = await advance(world)
+    assert len(read_records(world.kafka, "state")[0]) == 61
+    assert restore["totalBytes"] == pytest.approx(restore["bytes"], rel=0.1)
