@@ -70,6 +70,9 @@ async def restore_cluster(
         assert code == 0, summary
     await eventually(lambda: has("completionTime"), "the restore is complete")
     assert await world.condition(world.cluster) == ("True", "Ready")
+    restore = (await world.status(world.cluster))["restore"]
+    assert restore["largestTopics"] == [{"name": restore["largestTopics"][0]["name"], "bytes": restore["totalBytes"]}]
+    assert restore["bytes"] == pytest.approx(restore["totalBytes"], rel=0.2)
 
 
 async def reconcile_own_cluster(world: World, kafka_id: str) -> None:

@@ -20,7 +20,5 @@ UNDRAWN = {
     " refusal of others.",
     "DeletedTopic.clusterRef.namespace": "In the DeletedTopic that Sluice acts on, it equals its default. It only marks"
     " the copy in the Topic's namespace, which tests/unit/engine/window/test_windows.py shows to have no effect.",
-    "MessagingCluster.restoreFrom.allowMissing": "Few histories restore a point with holes."
-    " tests/unit/engine/restore/test_missing_records.py has the consent.",
 }
 """By the field's path. A path names one field, so that a new field beside it can't be forgotten."""

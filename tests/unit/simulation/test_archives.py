@@ -133,8 +133,10 @@ def test_a_replay_of_a_lost_kafkas_topic_ends_where_the_archive_does_and_names_t
 
 def test_a_restore_whose_positions_have_expired_ends_when_it_is_begun_again_as_its_message_says():
     with story("disasters", 59) as simulation:
-        simulation.disasters.lose_everything(point="older", order=0)
-        simulation.faults.skip(time="25h")
+        simulation.clients.produce(name="orders", kind="plain", age="0s", then=12)
+        simulation.disasters.lose_everything(point="newest", order=0, then=0)
+        simulation.obstacles.arrange(simulation.kafka, "lost pack")
+        simulation.wait(20)
         simulation.faults.skip(time="10d")
         assert "or they expired" in simulation.get_status(CLUSTER)["restore"]["message"]
 
@@ -147,11 +149,24 @@ def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_pass
         assert simulation.get_condition(CLUSTER)["reason"] == "AwaitingApproval"
         simulation.faults.spoil_pack(how="changed", back=1)
         simulation.disasters.approve(name=CLUSTER.name, user="bob", then=35)
-        assert "was changed" in simulation.get_status(CLUSTER)["restore"]["message"]
-        simulation.faults.mend()
-        simulation.disasters.heal()
+        assert simulation.get_status(CLUSTER)["restore"]["missing"] == list(simulation.storage.spoiled)
+        simulation.faults.mend(then=45)
         assert simulation.is_ready(Key("User", "shop", "app"))
         assert simulation.revocations.is_restored()
+
+
+def test_a_restore_waits_for_room_and_then_for_the_consent_to_a_lost_pack_and_has_all_other_records():
+    with story("disasters", 3) as simulation:
+        for name in ("orders", "customers", "orders"):
+            simulation.clients.produce(name=name, kind="plain", age="0s", then=12)
+        simulation.disasters.lose_everything(point="newest", order=0, obstacle="full disks", then=12)
+        assert "the restore doesn't fit" in simulation.get_condition(CLUSTER)["message"]
+        simulation.obstacles.arrange(simulation.kafka, "lost pack")
+        simulation.obstacles.grow_disks(then=20)
+        assert simulation.get_status(CLUSTER)["restore"]["missing"] == list(simulation.storage.spoiled)
+        simulation.obstacles.consent(name=CLUSTER.name)
+        restore = simulation.get_status(CLUSTER)["restore"]
+        assert (restore["phase"], "but without" in restore["message"]) == ("Completed", True)
 
 
 def test_an_erasure_before_a_takeover_lists_the_archive_and_another_one_afterwards_reaches_it():

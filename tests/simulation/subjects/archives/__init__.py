@@ -4,6 +4,7 @@ from tests.simulation.subjects.archives.clients import ArchivedClients
 from tests.simulation.subjects.archives.contents import ArchiveContents
 from tests.simulation.subjects.archives.disasters import Disasters
 from tests.simulation.subjects.archives.lateness import ArchiveLateness, WriterClocks
+from tests.simulation.subjects.archives.obstacles import RestoreObstacles
 from tests.simulation.subjects.archives.replays import ArchiveReplays
 from tests.simulation.subjects.archives.retention import ArchiveRetention
 from tests.simulation.subjects.archives.revocations import ArchivedRevocations
@@ -21,6 +22,7 @@ __all__ = [
     "ArchivedClients",
     "ArchivedRevocations",
     "Disasters",
+    "RestoreObstacles",
     "StorageFaults",
     "VaultBackups",
     "WriterClocks",

@@ -11,6 +11,7 @@ from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.archives.clients import CONNECT_OFFSETS, GROUPS, NAMES
 from tests.simulation.subjects.archives.model import match_copies
+from tests.simulation.subjects.archives.obstacles import OBSTACLES
 from tests.simulation.subjects.archives.storage import ARCHIVE, COPIES
 from tests.simulation.subjects.cluster import CLUSTER
 
@@ -45,8 +46,9 @@ class Disasters(Subject):
         point=("newest", "newest", "newest", "older", "none"),
         order=range(4),
         approvals=(0, 0, 1),
+        obstacle=OBSTACLES,
     )
-    def lose_everything(self, point, order, approvals=0):
+    def lose_everything(self, point, order, approvals=0, obstacle=None):
         """With the ``point`` "none", the cluster comes back without ``restoreFrom``. Approvals end with the restore."""
         simulation = self.simulation
         self._disasters += 1
@@ -64,6 +66,7 @@ class Disasters(Subject):
         simulation.kafka = self._add_kafka("kafka.example:9092")
         simulation.storage.is_foreign = simulation.clients.are_stopped = True
         self.restoring = {} if point == "none" else {CLUSTER: simulation.kafka}
+        simulation.obstacles.arrange(simulation.kafka, obstacle if self.restoring else None)
         simulation.manifests.pop(REHEARSAL, None)
         changes = {"spec": {"restoreFrom": None if point == "none" else self._choose_point(point)}}
         self._is_unapproved = bool(approvals and self.restoring)
@@ -74,6 +77,8 @@ class Disasters(Subject):
         random.Random(order).shuffle(manifests)  # noqa: S311 - it has to be repeatable
         for manifest in manifests:
             simulation.apply_manifest(manifest)
+        if obstacle == "lost pack" and not approvals:
+            simulation.obstacles.give_up_pack(CLUSTER)
 
     def _list_unapproved(self):
         phases = {key: (self.simulation.get_status(key).get("restore") or {}).get("phase") for key in self.restoring}
@@ -84,20 +89,6 @@ class Disasters(Subject):
         """The user admin has asked for the restore."""
         self._is_unapproved &= (name, user) != (CLUSTER.name, "bob")
         self.simulation.command("restore", "approve", name, "-n", CLUSTER.namespace, user=user)
-
-    def _read_restore(self, key):
-        return self.simulation.get_status(key).get("restore") or {}
-
-    def _list_without_consent(self):
-        return [key.name for key in self.restoring if self._read_restore(key).get("missing")]
-
-    @action(8, always=True, name=_list_without_consent)
-    def consent(self, name):
-        """The user accepts what the status names as missing."""
-        key = CLUSTER._replace(name=name)
-        given = self.simulation.manifests[key]["spec"]["restoreFrom"].get("allowMissing", [])
-        entries = sorted({*given, *self._read_restore(key)["missing"]})
-        self.simulation.edit(key, {"restoreFrom": {"allowMissing": entries}})
 
     def allow_restore(self):
         """A story approves the cluster's restore in a way of its own."""
@@ -113,13 +104,19 @@ class Disasters(Subject):
             simulation.storage.is_foreign = simulation.clients.are_stopped = False
             simulation.edit(ARCHIVE, {"allowTakeoverFrom": former})
 
-    @action(1, workers=(1, 2), when=lambda disasters, workers: REHEARSAL not in disasters.simulation.manifests)
-    def rehearse(self, workers):
+    @action(
+        1,
+        workers=(1, 2),
+        obstacle=OBSTACLES,
+        when=lambda disasters, **_: REHEARSAL not in disasters.simulation.manifests,
+    )
+    def rehearse(self, workers, obstacle=None):
         address = f"rehearsal-{next(self._numbers)}.example:9092"
         changes = {"external": {"bootstrapServers": [address]}, "restoreFrom": _RESTORE | {"parallelism": workers}}
         kafka = self._add_kafka(address)
         if self.simulation.apply(*REHEARSAL, merge_patch(self.simulation.cluster.spec, changes)):
             self.restoring[REHEARSAL] = kafka
+            self.simulation.obstacles.arrange(kafka, obstacle)
             self.simulation.gitops.forget_backup()
 
     def _add_kafka(self, address):
@@ -152,7 +149,7 @@ class Disasters(Subject):
             if (status := simulation.get_status(key).get("restore") or {}).get("phase") == "Completed":
                 del self.restoring[key]
                 commit = simulation.contents.points[status["commit"]]
-                self._check_restore(kafka, commit, self._newest if key == CLUSTER else commit, status)
+                self._check_restore(key, kafka, commit, self._newest if key == CLUSTER else commit, status)
                 if key == CLUSTER:
                     self._note_return(status)
         for name, count in self._finished.items():
@@ -184,10 +181,10 @@ class Disasters(Subject):
                 simulation.wait(90)
 
     def _mend_restores(self):
-        """Approve, and replace workers that met a spoiled pack, as the messages say."""
+        """Consent, approve, and replace workers that have failed for a spoiled object, as the messages say."""
         simulation = self.simulation
-        for name in self._list_without_consent():
-            self.consent(name=name, then=60)
+        for name in simulation.obstacles.list_without_consent():
+            simulation.obstacles.consent(name=name, then=60)
         for name in self._list_unapproved():
             self.approve(name=name, user="bob", then=60)
         for key in list(self.restoring) if simulation.storage.was_damaged else ():
@@ -234,7 +231,7 @@ class Disasters(Subject):
             return dict(topic.config)
         return merge_patch(dict(topic.config), {_POLICY: newest.config.get(_POLICY)})
 
-    def _check_restore(self, kafka, commit, newest, status):
+    def _check_restore(self, key, kafka, commit, newest, status):
         simulation, warnings = self.simulation, " ".join(status.get("warnings", ()))
         ended = datetime.fromisoformat(status["completionTime"]).timestamp()
         for topic in (one for one in commit.point.topics if one.name in NAMES or one.name.startswith(_PREFIXES)):
@@ -251,8 +248,12 @@ class Disasters(Subject):
                 copied = match_copies(at_point[::-1], copies[::-1])[::-1]  # of two equal records, the later stays
                 if None in copied:
                     simulation.violate(_EXACT, f"{topic.name}-{partition} has {copies[copied.index(None)]}")
-                if "the archive lacks" not in warnings:
-                    simulation.contents.check_point_copy(commit, topic, partition, copied, _EXACT, compacted_by)
+                if (lost := simulation.obstacles.may_lack(key, (topic.topic_id, partition), warnings)) is not None:
+                    whole = [one for one in at_point if one in copied or one.record.offset in lost]
+                    is_exact = not lost and not re.search(rf"no exact copy of [^:]* {topic.name}\b", warnings)
+                    simulation.contents.check_point_copy(
+                        commit, topic, partition, whole, _EXACT, compacted_by, is_exact=is_exact
+                    )
                 for copy, one in zip(copies, copied, strict=True):
                     if simulation.expiry.hidden.get(one, math.inf) < copy.appended:
                         simulation.violate("no reader gets an erased key", f"a restore has copied {one}")

@@ -2,13 +2,17 @@
 
 import json
 
+import pytest
+
 from sluice.api.restore import RestoreStatus
 from sluice.archive.repository import ArchiveRepository
 from sluice.journal import restore_record
 from sluice.journal.restore_record import RestoreRecords
 from sluice.plan.archive.amendments import ArchiveExpiry
+from sluice.plan.archive.commits import DamagedCopy
 from tests.simulation.bucket import make_root_key
 from tests.unit.engine.restore.restores import (
+    RESTORE,
     advance,
     archive_kafka,
     lose_everything,
@@ -203,3 +207,48 @@ async def test_the_result_tells_what_a_hole_means_for_a_compacted_topic(world):
     assert "no exact copy of the compacted topic state as of this point" in restore["warnings"][1]
     allow(world, *restore["missing"])
     assert "the compacted topic state lacks records, so keys may be" in (await advance(world))["warnings"][-1]
+
+
+async def lose_a_pack(world):
+    """Archive two more records of ``orders-1``, and lose the pack of the first. Returns catalog, chunk and commit."""
+    await archive_kafka(world)
+    number = await archive_more(world, b"lost")
+    await archive_more(world, b"c 3")
+    catalog = (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog
+    number, chunk = await anext(
+        (commit.number, chunk)
+        async for commit in catalog.commits(number, catalog.head.number)
+        for chunk in commit.chunks
+    )
+    world.bucket().lose(chunk.pack.name)
+    return catalog, chunk, number
+
+
+@pytest.mark.parametrize("by_folder", [False, True])
+@story
+async def test_a_lost_pack_needs_a_consent_that_names_it_and_the_result_tells_what_it_had(world, by_folder):
+    _, chunk, _ = await lose_a_pack(world)
+    name = chunk.pack.name
+    await lose_everything(world, RESTORE | {"allowMissing": [f"{name}0", "packs/2001-01-01/"]})
+    restore = await advance(world, 4)
+    assert (restore["phase"], restore["missing"], world.condition(CLUSTER, "Stalled")) == ("Running", [name], BLOCKED)
+    assert f"object {name} is missing or damaged, so the restore of orders-1 waits" in restore["message"]
+    assert [len(values) for values in list_values(world)] == [7, 2, 0]
+    allow(world, f"{name.rpartition('/')[0]}/" if by_folder else name)
+    restore = await advance(world)
+    assert (restore["phase"], list_values(world)[1]) == ("Completed", [b"c 0", b"c 1", b"c 3"])
+    assert "with 10 records, but without 1 offset that the archive lacks" in restore["message"]
+    assert restore["warnings"] == [
+        f"the restore has left out 1 offset of orders-1 that needed the damaged object {name}. The gaps begin at the"
+        " former offsets 2 of orders-1"
+    ]
+    assert world.read_facts()[-1]["warnings"] == restore["warnings"]
+
+
+@story
+async def test_the_plan_warns_of_damage_that_a_verification_has_found(world):
+    catalog, chunk, number = await lose_a_pack(world)
+    await catalog.record_damage([DamagedCopy(chunk.place, chunk.first, chunk.end, False, number, number)])
+    await lose_everything(world)
+    (warning,) = (await advance(world, 2, workers=False))["warnings"]
+    assert warning.startswith("a verification has found damaged objects with records of orders-1")
