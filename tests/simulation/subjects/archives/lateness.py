@@ -67,13 +67,13 @@ class ArchiveLateness(Subject):
         simulation.edit(ARCHIVE, {"lateAfter": late_after})
         if not _settle(simulation):
             return
-        simulation.kafka.offline.add((ORDERS, 1))
+        simulation.kafka.offline.add((CUSTOMERS, 1))  # orders may be left out for its atMost
         simulation.wait(85)
         if simulation.is_ready(ARCHIVE) != (to_seconds(late_after) > 85):
             simulation.violate(
                 "an Archive is ready until its point is lateAfter old", simulation.get_condition(ARCHIVE)
             )
-        simulation.kafka.offline.discard((ORDERS, 1))
+        simulation.kafka.offline.discard((CUSTOMERS, 1))
 
     def check_calm(self):
         simulation = self.simulation

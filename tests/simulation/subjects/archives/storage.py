@@ -67,7 +67,9 @@ class StorageFaults(Faults):
         self.heal()
         if simulation.get_status(ARCHIVE).get("verification", {}).get("percent") is None:
             self.spoil_pack(how="missing", back=back, then=0)
-            storage.verify(then=90)
+            storage.verify(then=0)
+            storage.verifying_until = 0
+            simulation.wait(90)
             verified = simulation.get_condition(ARCHIVE, "Verified")
             if "the writer copies again" in verified.get("message", "") and verified["reason"] == "RecordsDamaged":
                 simulation.wait(120)
