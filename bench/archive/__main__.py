@@ -20,6 +20,8 @@ from typing import Any, Final
 from rich.console import Console
 
 from bench.archive.aged_histories import add_aged_histories
+from bench.archive.aged_restore import measure_aged_restore
+from bench.archive.compacted_restore import measure_compacted_restore
 from bench.archive.copies import SIZES, measure_copies, measure_tenfold
 from bench.archive.erasures import measure_erasures
 from bench.archive.faults import USUAL_MIX, run_faults
@@ -33,11 +35,14 @@ from bench.common import keep_part, print_figures
 from bench.simulation import histories
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "archive.json"
-PARTS: Final = (*COPY_PARTS, "tenfold", "year", "erasures", "following", "faults", histories.PART)
+PARTS: Final = (*COPY_PARTS, "tenfold", "compacted", "year", "erasures", "following", "aged", "faults", histories.PART)
 """In this order, so that no deletion of a thousand partitions disturbs a comparison."""
 _PARTITIONS: Final = 1000
 _FOLLOWING_SECONDS: Final = 90
 _COMMITS_A_DAY: Final = 24
+_AGED_COMMITS: Final = [1000, 10_000]
+_COMPACTED_KEYS: Final = 10_500
+"""Of each partition, with a value of 1 kB each."""
 
 
 def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace, console: Console) -> dict[str, Any]:
@@ -50,6 +55,10 @@ def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace
             return asdict(asyncio.run(measure_erasures(servers.s3, bucket, math.ceil(_COMMITS_A_DAY * scale))))
     if part == "following":
         return asdict(asyncio.run(measure_following(servers, partitions, max(20, _FOLLOWING_SECONDS * scale))))
+    if part == "aged":
+        return measure_aged_restore(servers, partitions, options.commits, console.print)
+    if part == "compacted":
+        return measure_compacted_restore(servers, max(100, round(_COMPACTED_KEYS * scale)))
     if part == "faults":
         mix = {fault: math.ceil(count * scale) for fault, count in USUAL_MIX.items()}
         result = run_faults(servers.folder / "faults", servers.s3, options.seed, mix)
@@ -79,6 +88,7 @@ def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=5, help="copies of each size by Sluice and the limit")
     parser.add_argument("--peer-rounds", type=int, default=2, help="those by the peer; with 0 it isn't built")
     parser.add_argument("--seed", type=int, default=1, help="of the faults and their traffic")
+    parser.add_argument("--commits", type=int, nargs=2, default=_AGED_COMMITS, help="of the two restores of `aged`")
     parser.add_argument("--output", type=Path, default=RESULTS)
     histories.add_arguments(parser.add_argument_group(histories.PART), int(AT_LEAST["aged_histories"]))
     options = parser.parse_args(arguments)
@@ -86,6 +96,10 @@ def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
         parser.error("--scale and --peer-rounds 0 need another --output: only whole measurements are kept")
     if options.scale <= 0 or options.rounds < 1 or not 0 <= options.peer_rounds <= options.rounds:
         parser.error("--scale and --rounds must be above 0, and --peer-rounds from 0 to --rounds")
+    if options.commits != _AGED_COMMITS and options.output == RESULTS:
+        parser.error("--commits needs another --output: only whole measurements are kept")
+    if not 0 < options.commits[0] < options.commits[1]:
+        parser.error("--commits must be two ascending numbers above 0")
     return options
 
 

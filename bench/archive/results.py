@@ -15,6 +15,7 @@ AT_LEAST: Final = {
     "archive_vs_oso": 2.2,
     "restore_vs_oso": 2.5,
     "restore_vs_replay": 0.7,
+    "aged_restore_vs_replay": 0.5,
     "faults": 300,
     "aged_histories": 500,
 }
@@ -23,6 +24,8 @@ AT_MOST: Final = {
     "point_age_p99_s": 30,
     "puts_per_minute": 60,
     "worker_rss_mb": 250,
+    "aged_restore_30d_hours": 3,
+    "compacted_restore_size": 3,
     "plan_year_s": 5,
     "erasure_growth": 2.5,
     "violations": 0,
@@ -42,6 +45,7 @@ _CPU_TIMES: Final = {
     "restore_cpu_vs_oso": ("restore", "oso-tuned-restore"),
 }
 _OUR_WORKERS: Final = ("archive", "follow", "restore")
+_COMMITS_OF_30_DAYS: Final = 30 * 8640
 
 MeasuredParts = Mapping[str, Mapping[str, Any]]
 """By part, what it has measured, as JSON."""
@@ -87,6 +91,15 @@ def compute_figures(parts: MeasuredParts) -> dict[str, float]:
         figures["erasure_peak_growth"] = erasures["peak_bytes"] / before
         figures["erasure_reads_before"] = erasures["requests_before"]
         figures["erasure_reads_after"] = erasures["requests_after"]
+    if quiet := parts.get("aged"):
+        short, long = quiet["restores"]
+        figures["aged_restore_vs_replay"] = quiet["costs"]["replay"][0]["seconds"] / short["seconds"]
+        for_each = (long["seconds"] - short["seconds"]) / (long["commits"] - short["commits"])
+        figures["aged_restore_30d_hours"] = (
+            long["seconds"] + for_each * (_COMMITS_OF_30_DAYS - long["commits"])
+        ) / 3600
+    if compacted := parts.get("compacted"):
+        figures["compacted_restore_size"] = compacted["largest_bytes"] / compacted["compacted_bytes"]
     if faults := parts.get("faults"):
         figures["faults"] = sum(faults["while_archiving"].values()) + sum(faults["while_restoring"].values())
         figures["violations"] = len(faults["violations"])

@@ -55,6 +55,8 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
+_RESTORE_GC_THRESHOLD: Final = 100_000
+"""Each commit has thousands of rows, which make no cycles. Collecting as often as usual takes a quarter of the time."""
 _LATE: Final = (
     f"Kafka didn't answer in {STOP_SECONDS:.0f} s. If a transaction is open, readers of the target wait until the next"
     " worker or its timeout aborts it"
@@ -227,6 +229,7 @@ def main(
         from sluice.worker.restore.mounted_archive import MountedArchive  # with libraries that replays do without
 
         restored = MountedArchive(archive)
+        gc.set_threshold(_RESTORE_GC_THRESHOLD)
     try:
         worker = Worker(Assignment.read(plan, plan_digest), credentials, shard, pace, grant, restored=restored)
         counts = asyncio.run(run_until_signal(worker, _LATE))

@@ -1,0 +1,117 @@
+"""A restore by the operator's own reconciler, with a real API server. This module plays the kubelet for its worker."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+import uuid
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextlib import ExitStack, asynccontextmanager, contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, Final
+
+from bench.archive.programs import SLUICE, MeasuredProgram, ProgramCost
+from bench.archive.scene import ROOT_KEY, ArchiveServers
+from bench.common import until
+from e2e.cluster.embedded import control_plane
+from sluice.archive.store import BucketAddress
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.journal import audit
+from sluice.manifests.names import RECORD_TOPIC
+from tests.integration.support.replay import write_secret
+from tests.integration.support.served_crds import serve_crds
+from tests.integration.support.world import World, create_namespace
+from tests.simulation.bucket import make_root_key
+
+_PATIENCE_SECONDS: Final = 3600.0
+_LOOK_SECONDS: Final = 0.05
+
+
+@dataclass(frozen=True)
+class OperatedRestore:
+    """``seconds`` are from the worker's start until the status says ``Completed``, and ``worker`` is its own cost."""
+
+    seconds: float
+    records: int
+    worker: ProgramCost
+
+
+@contextmanager
+def start_api_server(servers: ArchiveServers) -> Iterator[Path]:
+    """An API server with its etcd. Yields the kubeconfig."""
+    folder = servers.make_pod_folder() / "control-plane"
+    folder.mkdir()
+    with control_plane.start(folder) as running:
+        yield running.kubeconfig
+
+
+@asynccontextmanager
+async def restore_by_operator(
+    servers: ArchiveServers, kubeconfig: Path, bucket: BucketAddress, topics: list[str]
+) -> AsyncIterator[OperatedRestore]:
+    """Restore an archive's newest point into the broker. Its ``topics`` stay until the block ends."""
+    async with World(kubeconfig, f"restore-{uuid.uuid4().hex[:8]}", servers.plain.bootstrap, connects=True) as world:
+        await serve_crds(world.as_user)
+        await create_namespace(world.as_user, world.namespace)
+        yield await _restore(world, servers, bucket)
+    async with servers.connect() as admin:
+        names = [*topics, RECORD_TOPIC, audit.TOPIC]
+
+        async def are_deleted() -> bool:
+            return not await admin.describe_topics(names)
+
+        await admin.delete_topics(names)
+        await until(are_deleted)
+
+
+async def _restore(world: World, servers: ArchiveServers, bucket: BucketAddress) -> OperatedRestore:
+    await world.make_secret("bucket", bucket.credentials)
+    await world.make_secret("root", {"key": ROOT_KEY})
+    storage = {"url": bucket.url, "endpoint": bucket.endpoint, "region": bucket.region, "secretName": "bucket"}
+    encryption = {"secretName": "root", "confirmedCopy": make_root_key().name}
+    archive = {"topics": {"all": True}, "storage": storage, "encryption": encryption, "keep": "400d"}
+    await world.apply("Archive", "main", archive)
+    cluster = {"external": {"bootstrapServers": [servers.plain.bootstrap]}, "probe": {"enabled": False}}
+    await world.apply("MessagingCluster", world.cluster.name, cluster | {"restoreFrom": {"archive": {"name": "main"}}})
+    worker: MeasuredProgram | None = None
+    ended_at: float | None = None
+    with ExitStack() as stack:
+        async with asyncio.timeout(_PATIENCE_SECONDS):
+            while True:
+                world.now = datetime.now(UTC)
+                outcome = (await world.reconcile(world.cluster))[world.cluster]
+                status = (await world.status(world.cluster)).get("restore", {})
+                if worker is not None and status.get("phase") == "Completed":
+                    seconds = round(time.monotonic() - worker.started, 3)
+                    return OperatedRestore(seconds, status["records"], await worker.finish(done_at=ended_at))
+                if not isinstance(outcome, Outcome) or (await world.condition(world.cluster))[1] == "RestoreBlocked":
+                    raise RuntimeError(f"the restore has failed: {outcome!r}, {status}")
+                if worker is None and (jobs := await world.list("Job", "batch/v1")):
+                    worker = stack.enter_context(await _start_pod(world, jobs[0], servers.make_pod_folder()))
+                due = time.monotonic() + (outcome.requeue_after or 0)
+                while time.monotonic() < due:
+                    if worker is not None and (code := worker.poll()) is not None:
+                        if code:
+                            raise RuntimeError(worker.explain_exit())
+                        ended_at = ended_at or time.monotonic()
+                    await asyncio.sleep(_LOOK_SECONDS)
+
+
+async def _start_pod(world: World, job: Mapping[str, Any], folder: Path) -> MeasuredProgram:
+    """Write the volumes of a Job's pod into ``folder``, and start its command on them."""
+    pod = job["spec"]["template"]["spec"]
+    volumes, (container,) = {volume["name"]: volume for volume in pod["volumes"]}, pod["containers"]
+    for mount in container["volumeMounts"]:
+        volume, path = volumes[mount["name"]], folder / mount["mountPath"].lstrip("/")
+        path.mkdir()
+        if "secret" in volume:
+            found = await world.as_user.get("v1", "Secret", world.namespace, volume["secret"]["secretName"])
+            write_secret(path, (found or {}).get("data") or {})
+        elif "configMap" in volume:
+            found = await world.as_user.get("v1", "ConfigMap", world.namespace, volume["configMap"]["name"])
+            for name, text in (found or {})["data"].items():
+                (path / name).write_text(text)
+    arguments = [f"{folder}{word}" if word.startswith("/") else word for word in container["command"][1:]]
+    return MeasuredProgram([*SLUICE, *arguments, "--shard=0"], folder / "worker.log")
