@@ -13,7 +13,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
-import aiohttp
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -252,6 +251,8 @@ class VaultRootKey:
         )
 
     async def _send(self, path: str, body: object) -> tuple[int, dict[str, Any]]:
+        import aiohttp  # late: workers with a key in a Secret do without it
+
         headers = {"X-Vault-Token": self._token, "X-Vault-Namespace": self._address.namespace}
         try:
             async with (

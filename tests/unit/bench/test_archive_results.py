@@ -63,3 +63,14 @@ def test_too_few_histories_of_an_aged_archive_miss_their_goal_and_so_does_a_brok
     figures = compute_figures({"histories": {"histories": 499, "violations": {"a promise": ["ages:1", "ages:2"]}}})
     assert figures == {"aged_histories": 499, "aged_violations": 2}
     assert list_missed(figures) == ["aged_histories", "aged_violations"]
+
+
+def test_a_restore_of_30_days_is_extrapolated_by_the_cost_of_a_further_commit():
+    restores = [{"commits": 1000, "seconds": 50}, {"commits": 10_000, "seconds": 410}]
+    parts = {
+        "aged": {"restores": restores, "costs": {"replay": [{"seconds": 20}]}},
+        "compacted": {"largest_bytes": 40, "compacted_bytes": 10},
+    }
+    figures = compute_figures(parts)
+    assert figures == {"aged_restore_vs_replay": 0.4, "aged_restore_30d_hours": 2.883, "compacted_restore_size": 4}
+    assert list_missed(figures) == ["aged_restore_vs_replay", "compacted_restore_size"]

@@ -123,10 +123,12 @@ class RestoreActions:
         message = "Sluice plans the restore"
         return RestoreReport(RestoreStatus(phase=RestorePhase.PENDING, kafka_id=current.kafka_id, message=message))
 
-    async def _withdraw(self, _: RestorePass) -> RestoreReport:
+    async def _withdraw(self, current: RestorePass) -> RestoreReport:
+        await self._remove_former_workers(current)
         return RestoreReport(None)
 
     async def _plan(self, current: RestorePass) -> RestoreState | RestoreReport:
+        await self._remove_former_workers(current)
         if not current.is_ready:
             return RestoreReport(current.cluster.status.restore)
         planned = await plan_restore(current, current.restore_from)
@@ -135,6 +137,11 @@ class RestoreActions:
         await require_unchanged(self._context, current.cluster)
         report_broken_glass(self._context, current.cluster, planned.status.approval)
         return await self._write_record(current, planned)
+
+    async def _remove_former_workers(self, current: RestorePass) -> None:
+        """Take the root key from the workers of a restore whose record was deleted to begin again."""
+        if (before := current.cluster.status.restore) is not None and before.phase is RestorePhase.RUNNING:
+            await self._workers.pause(current)
 
     async def _begin(self, current: RestorePass) -> RestoreState:
         record = self._known[current.cluster.key].record
@@ -158,7 +165,7 @@ class RestoreActions:
         known.had_room_at = known.had_room_at or now
         if (wait := await check_room_left(current, plan, now - known.had_room_at)) is not None:
             if await find_worker_job(self._context.kube, current.describe_workers(plan).objects) is not None:
-                await self._workers.pause(current, plan)
+                await self._workers.pause(current)
             status = reports.report_progress(record.status, plan, positions, known.samples, wait.message)
             return RestoreReport(status, wait.is_blocked)
         known.had_room_at = now
@@ -190,6 +197,7 @@ class RestoreActions:
 
     async def _show_lost(self, current: RestorePass) -> RestoreReport:
         known = self._known[current.cluster.key]
+        await self._workers.withdraw_unused_key(current)
         lost = sorted(map(str, known.record.plan.ranges.keys() - known.positions.keys()))
         raise block_restore(
             f"the workers' positions in {join_some(lost)} are gone: somebody deleted the topic or group"

@@ -13,7 +13,7 @@ from sluice.api.pods import WorkerPodTemplate
 from sluice.api.replay_progress import ReplayOutage
 from sluice.api.resources import LEAST_WORKER_MEMORY, USUAL_WORKER_RESOURCES, WorkerResources, parse_quantity
 from sluice.engine.restore.archive_access import ArchiveAccessKeeper
-from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
+from sluice.engine.restore.step import JOURNAL, RESTORE_WORKERS, RestorePass, block_restore
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.credentials import WorkerCredentials, revoke_credentials
@@ -34,6 +34,7 @@ from sluice.plan.restore.progress import Positions, list_bookmarks
 from sluice.plan.restore.superseded import COMPACTION_LAG, DELETE_RETENTION, choose_compaction_limits
 from sluice.plan.restore.targets import BATCH_LIMIT
 from sluice.plan.text import format_count
+from sluice.plan.workers.pods import worker_state
 from sluice.worker.assignment import ArchiveReading, Assignment, KafkaAccess, Slice, TopicRoute, WorkerLimits
 from sluice.worker.pace.rate import Rates
 from sluice.worker.restore.options import RestoreOptions
@@ -114,7 +115,7 @@ class RestoreWorkers:
     async def commit_starts(self, current: RestorePass, plan: RestorePlan) -> None:
         """Commit the start positions, after removing what a restore has left whose topics were deleted."""
         self.forget(current.cluster.key)
-        await self.pause(current, plan)
+        await self.pause(current)
         await current.admin.delete_group(current.run_name)
         ranges = plan.ranges
         starts: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
@@ -171,11 +172,18 @@ class RestoreWorkers:
         delay = self._jobs.pods.explain_delay(key, context.clock(), has_other_cause=False)
         return _name_template(delay or self._explain_outage(key, positions))
 
-    async def pause(self, current: RestorePass, plan: RestorePlan) -> None:
+    async def pause(self, current: RestorePass) -> None:
         """Delete the workers and their copy of the root key. `keep_running` starts new ones."""
-        objects = current.describe_workers(plan).objects
+        objects = RESTORE_WORKERS.objects(current.cluster)
         await self._access.withdraw(objects)
         await delete_worker_job(self._context.kube, objects)
+
+    async def withdraw_unused_key(self, current: RestorePass) -> None:
+        """Delete the copy of the root key, unless workers may still run."""
+        objects = RESTORE_WORKERS.objects(current.cluster)
+        job = await find_worker_job(self._context.kube, objects)
+        if job is None or worker_state(job, ()).failure is not None or job.get("status", {}).get("completionTime"):
+            await self._access.withdraw(objects)
 
     def _count_keys(self, template: WorkerPodTemplate | None) -> int:
         """The keys that a worker has memory for."""
@@ -229,7 +237,7 @@ class RestoreWorkers:
         """Take the workers' rights, delete them, and end their transactions, so that all positions are final."""
         kube, objects = self._context.kube, current.describe_workers(plan).objects
         self.forget(current.cluster.key)
-        await self.pause(current, plan)
+        await self.pause(current)
         await delete_grant(kube, objects)
         secret = await kube.get("v1", "Secret", objects.namespace, objects.secret)
         await revoke_credentials(current.admin, current.run_name, current.cluster, secret)

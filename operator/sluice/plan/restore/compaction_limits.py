@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-LEAST_TRACKED_KEYS: Final = 2_000_000
+LEAST_TRACKED_KEYS: Final = 1_500_000
 """Keys that a worker with the least memory tracks at once."""
-_BYTES_FOR_A_KEY: Final = 48
-"""A key takes 20 bytes, and more while a table is merged."""
+_BYTES_FOR_A_KEY: Final = 64
+"""A key takes 20 bytes, and up to 50 while a table is merged."""
 
 
 class CompactionLimits(NamedTuple):

@@ -230,7 +230,7 @@ class RestoreSource:
                         scan.note_chunk(chunk)
                         joiner.add(chunk, max(chunk.first, offsets[chunk.place]), part[1])
                         offsets[chunk.place] = chunk.end
-                if (is_due := time.monotonic() >= flush_at) or joiner.size >= JOIN_BYTES:
+                if (is_due := time.monotonic() >= flush_at) or joiner.size >= JOIN_BYTES // 2:  # keys need room too
                     await _flush_all(joiner)
                 if is_due:
                     flush_at = time.monotonic() + _FLUSH_SECONDS

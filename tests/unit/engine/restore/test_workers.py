@@ -73,6 +73,11 @@ def find_access_secret(world):
     return next((s for s in world.kubernetes.peek_all("Secret") if s["metadata"]["name"].endswith("-archive")), None)
 
 
+def fail_job(world):
+    failed = {"status": {"conditions": [{"type": "Failed", "status": "True", "message": "no memory"}]}}
+    world.kubernetes.merge("Job", CLUSTER.namespace, world.find_keys("Job")[0].name, failed)
+
+
 async def read_workers_positions(world):
     (group,) = (name for name in world.kafka.groups if name.startswith("sluice-restore"))
     return await read_positions(await world.admin(), group)
@@ -97,12 +102,27 @@ async def test_workers_have_the_root_key_and_the_writers_identity_only_while_the
     world.put_secret(CLUSTER.namespace, "bucket", {"AWS_ACCESS_KEY_ID": "rotated", "AWS_SECRET_ACCESS_KEY": "key"})
     await advance(world, 1, workers=False)
     assert read_login() == "rotated"
-    failed = {"status": {"conditions": [{"type": "Failed", "status": "True", "message": "no memory"}]}}
-    world.kubernetes.merge("Job", CLUSTER.namespace, job["metadata"]["name"], failed)
+    fail_job(world)
     await advance(world, 1, workers=False)
     assert find_access_secret(world) is None
     world.delete(*world.find_keys("Job"))
     assert (await advance(world))["phase"] == "Completed"
+    assert find_access_secret(world) is None
+
+
+@pytest.mark.parametrize("loss", ["positions", "record"])
+@story
+async def test_a_restore_that_cant_go_on_keeps_no_root_key(world, loss):
+    await make_commits(world, 1, orders=1)
+    await begin_restore(world)
+    world.kafka.delete_topic("orders")
+    if loss == "record":
+        world.kafka.delete_topic("sluice-restore")
+        world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
+        await restart_operator(world)
+    else:
+        fail_job(world)
+    await advance(world, 2, workers=False)
     assert find_access_secret(world) is None
 
 
