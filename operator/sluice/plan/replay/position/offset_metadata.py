@@ -29,13 +29,15 @@ _COUNTS: Final = re.compile(
     + "".join(rf"(?:;{letter}=(?P<{name}>\d+))?" for name, letter in _LEFT_OUT.items())
     + r"(?:;c=(?P<checksum>\d+))?(?:;k=(?P<copies>\d+))?"
     + r"(?:;by=(?P<producers>[\d,]+))?(?:;w=(?P<owner>\d+\.\d+))?(?:;in=(?P<transaction>\d+\.\d+))?"
-    + r"(?:;m=(?P<bookmarks>[\d,]+))?(?:;n=(?P<note>\d+,[01](?:,\d+,\d+,[^;]+)?))?"
-    + r"(?:;h=(?P<pause>[^;]*))?(?:;t=(?P<event>-?\d+))?(?:;eg=(?P<samples>.*))?",
+    + r"(?:;m=(?P<bookmarks>[\d,]+))?(?:;h=(?P<pause>[^;]*))?(?:;t=(?P<event>-?\d+))?(?:;eg=(?P<samples>.*))?",
     re.DOTALL,
 )
 """Samples come last: their text may have anything in it."""
 _BEGINS: Final = re.compile(r"r=\d+;b=\d+")
 """The beginning of metadata in all releases."""
+_NOTE: Final = "restore,"
+"""Begins a restore's note, in the field for pauses. With a field of its own, release 0.3.0 would lose the counts and
+bookmarks of a restore that it continues after a rollback."""
 _MOST_BYTES: Final = 4096
 """Kafka's limit on an offset's metadata (offset.metadata.max.bytes)."""
 MOST_SAMPLES: Final = 10
@@ -161,7 +163,7 @@ class Counts:
             owner: the partition's worker, after a reassignment.
             transaction: the producer id and epoch of the committing transaction.
             bookmarks: ascending offsets of the target, as in `plan.replay.position.bookmarks`.
-            note: the text of a `RestoreNote`.
+            note: the text of a `RestoreNote`, which takes the place of ``pause``.
         """
         text = f"r={self.records};b={self.bytes}"
         text += "".join(f";{letter}={count}" for name, letter in _LEFT_OUT.items() if (count := getattr(self, name)))
@@ -177,10 +179,8 @@ class Counts:
             text += f";in={transaction}"
         if bookmarks:
             text += f";m={','.join(str(after - before) for before, after in pairwise((0, *bookmarks)))}"
-        if note:
-            text += f";n={note}"
-        if pause:
-            text += f";h={pause}"
+        if note or pause:
+            text += f";h={_NOTE + note if note else pause}"
         if event is not None:
             text += f";t={event}"
         begins = ";eg="
@@ -242,14 +242,16 @@ def bookmarks_of(metadata: str | None) -> tuple[int, ...]:
 
 def note_of(metadata: str | None) -> RestoreNote:
     """The note of a restore's worker in a committed offset's metadata."""
-    match = _COUNTS.fullmatch(metadata) if metadata and ";n=" in metadata else None
-    return RestoreNote.read((match["note"] or "") if match else "")
+    match = _COUNTS.fullmatch(metadata) if metadata and f";h={_NOTE}" in metadata else None
+    text = (match["pause"] or "") if match else ""
+    return RestoreNote.read(text.removeprefix(_NOTE) if text.startswith(_NOTE) else "")
 
 
 def pause_of(metadata: str | None) -> str:
     """The `WorkerPause.note` in a committed offset's metadata; empty if the worker wasn't pausing."""
     match = _COUNTS.fullmatch(metadata or "")
-    return (match["pause"] or "") if match else ""
+    text = (match["pause"] or "") if match else ""
+    return "" if text.startswith(_NOTE) else text
 
 
 def event_time_of(metadata: str | None) -> int | None:
