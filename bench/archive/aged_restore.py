@@ -98,10 +98,11 @@ class QuietHistory:
                 keys = {key[0].topic_id: key for key in (await repository.keyrings.ensure(self.names, [day])).items()}
             pack, batches = PackBuilder(repository.identity.archive_id, day, pack), [self.make_batch(number, first)]
             for place in self._places:
-                times = {"min_ms": time_ms, "max_ms": time_ms, "epoch": 0}
+                times, (key_id, key) = {"min_ms": time_ms, "max_ms": time_ms, "epoch": 0}, keys[place.topic_id]
                 pack.add(
                     batches,
-                    *keys[place.topic_id],
+                    key_id,
+                    key,
                     place=place,
                     first=first,
                     end=end,
