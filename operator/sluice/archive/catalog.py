@@ -108,9 +108,9 @@ class Catalog:
         expiry = self.amendments.expiry
         return min((expiry.first_commit, *expiry.kept.values()))
 
-    async def refresh(self) -> None:
-        """Find the newest commit and amendment."""
-        head = await self.commit_chain.find_head(find_named_commit(await self.refresh_amendments()))
+    async def refresh(self, *, thorough: bool = True) -> None:
+        """Find the newest commit and amendment. Unless ``thorough``, a hidden commit may take a second call."""
+        head = await self.commit_chain.find_head(find_named_commit(await self.refresh_amendments()), thorough=thorough)
         if head and (self.head is None or head.number > self.head.number):
             self.head = head
 
@@ -366,19 +366,29 @@ class Catalog:
             usable = (total for _, total in self._totals if total.last <= last)
             total = max(usable, key=attrgetter("last"), default=CommitSummary())
             if total.last < last:
-                total = replace(total, topics=dict(total.topics), partitions=dict(total.partitions))
-                firsts = sorted({expiry.first_commit, *expiry.kept.values()})
-                for first, following in zip(firsts, (*firsts[1:], last + 1), strict=True):
-                    blocks = cover_commits(max(first, total.last + 1), min(following - 1, last))
-                    try:
-                        await self.tree.add_up(total, blocks, _UnexpiredTopics(expiry, first))
-                    except DamagedArchiveError as error:
-                        if self.head is not None and last >= self.head.point_commit:
-                            raise explain_lost_commit(error) from error
+                try:
+                    total = await self._extend_total(total, expiry, last)
+                except DamagedArchiveError:
+                    if not total.last:
                         raise
+                    # From the start, a summary may stand in for the lost commit.
+                    total = await self._extend_total(CommitSummary(), expiry, last)
             others = [entry for entry in self._totals if entry[1].last != total.last]
             self._totals = [(expiry, total), *others][:_KEPT_TOTALS]
             return total
+
+    async def _extend_total(self, earlier: CommitSummary, expiry: ArchiveExpiry, last: int) -> CommitSummary:
+        total = replace(earlier, topics=dict(earlier.topics), partitions=dict(earlier.partitions))
+        firsts = sorted({expiry.first_commit, *expiry.kept.values()})
+        for first, following in zip(firsts, (*firsts[1:], last + 1), strict=True):
+            blocks = cover_commits(max(first, total.last + 1), min(following - 1, last))
+            try:
+                await self.tree.add_up(total, blocks, _UnexpiredTopics(expiry, first))
+            except DamagedArchiveError as error:
+                if self.head is not None and last >= self.head.point_commit:
+                    raise explain_lost_commit(error) from error
+                raise
+        return total
 
     async def _search(
         self, ranges: OffsetRanges, fits: Callable[[Chunk | ChunkRun], bool], *, backwards: bool

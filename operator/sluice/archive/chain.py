@@ -63,8 +63,12 @@ async def list_next_link(store: ObjectStore, folder: str, number: int) -> int | 
     return None
 
 
-async def find_last_link(store: ObjectStore, folder: str, known: int) -> int:
-    """The highest number in a chain, or ``known`` if none is above it. A listing only adds to what GETs find."""
+async def find_last_link(store: ObjectStore, folder: str, known: int, *, thorough: bool = True) -> int:
+    """The highest number in a chain, or ``known`` if none is above it. A listing only adds to what GETs find.
+
+    Unless ``thorough``, it lists only if the chain has stood still, since some stores read the whole folder for that.
+    A hidden link is then found by the next call.
+    """
 
     async def exists(number: int) -> bool:
         return await store.get(f"{folder}/{number:020}") is not None
@@ -80,6 +84,8 @@ async def find_last_link(store: ObjectStore, folder: str, known: int) -> int:
         beyond = await run_concurrently(*(exists(last + distance) for distance in _LOOK_AHEAD))
         if any(beyond):
             last += _LOOK_AHEAD[beyond.index(True)]
+        elif last > known and not thorough:
+            return last
         elif await store.get_oldest(f"{folder}/{last + 1:020}") is not None:
             last += 1
         elif (listed := await list_next_link(store, folder, last)) is not None:
@@ -96,8 +102,10 @@ async def _fetch_last(objects: SealedObjects, name: str) -> bytes | None:
         raise
 
 
-async def _fetch_head(objects: SealedObjects, folder: str, known: int) -> tuple[int, bytes] | None:
-    last = await find_last_link(objects.store, folder, known)
+async def _fetch_head(
+    objects: SealedObjects, folder: str, known: int, *, thorough: bool = True
+) -> tuple[int, bytes] | None:
+    last = await find_last_link(objects.store, folder, known, thorough=thorough)
     if last == 0:
         return None
     name = f"{folder}/{last:020}"
@@ -198,8 +206,10 @@ class CommitChain:
         self.objects = SealedObjects(store, archive_id, index_keys)
         self._known: int | None = None
 
-    async def find_head(self, known: int = 0) -> ArchiveCommit | None:
+    async def find_head(self, known: int = 0, *, thorough: bool = True) -> ArchiveCommit | None:
         """The newest commit, or None in an empty archive. ``known`` is a commit that the caller has seen.
+
+        ``thorough`` is as for `find_last_link`; the first call always is.
 
         Raises:
             DamagedArchiveError: the chain ends below a commit that the caller, an amendment or a summary knows.
@@ -210,7 +220,7 @@ class CommitChain:
             least = find_named_commit(amendments)
         else:
             least = self._known or 0
-        head = await _fetch_head(objects, "commits", max(least, known))
+        head = await _fetch_head(objects, "commits", max(least, known), thorough=thorough or first_time)
         while first_time and (summarized := await list_next_link(objects.store, "summaries/1", head[0] if head else 0)):
             await _fetch_last(objects, summary_name(1, summarized))  # only an authentic one proves anything
             head = await _fetch_head(objects, "commits", summarized)

@@ -39,7 +39,7 @@ async def check_spec(scan: ArchiveScan) -> None:
 async def open_archive(scan: ArchiveScan) -> None:
     """Step: open the archive if there is one, and remember its id. A restore needs that before the cluster exists."""
     try:
-        scan.found = await scan.context.archives.open(scan.archive)
+        scan.found = await scan.context.archives.open(scan.archive, thorough=False)  # the next pass follows soon
     except NoArchiveError:
         return
     await scan.store({"archiveId": scan.found.identity.archive_id})

@@ -123,10 +123,10 @@ class OpenArchives:
         """The operator's time, as archives store it."""
         return int(self._context.clock().timestamp() * 1000)
 
-    async def open(self, archive: Archive, damaged: Iterable[str] = ()) -> ArchiveRepository:
+    async def open(self, archive: Archive, damaged: Iterable[str] = (), *, thorough: bool = True) -> ArchiveRepository:
         """The archive in the bucket, with a refreshed catalog. It needs no cluster. Don't keep it for the next pass.
 
-        ``damaged`` is a restore's consent, as for `ArchiveRepository.open`.
+        ``damaged`` is a restore's consent, as for `ArchiveRepository.open`. ``thorough`` is as for `Catalog.refresh`.
 
         Raises:
             ArchiveError: it can't be read, or isn't what the Archive's status remembers.
@@ -147,7 +147,7 @@ class OpenArchives:
                     repository = await self._open_again(archive, access, named)
                     known = _OpenArchive(archive.uid, archive.generation, access, repository, now, now, named)
                 known.generation, known.checked = archive.generation, now
-            await known.repository.catalog.refresh()
+            await known.repository.catalog.refresh(thorough=thorough)
             opened[archive.key] = known
             return known.repository
 
