@@ -24,6 +24,7 @@ from bench.archive.aged_restore import measure_aged_restore
 from bench.archive.compacted_restore import measure_compacted_restore
 from bench.archive.copies import SIZES, measure_copies, measure_tenfold
 from bench.archive.erasures import measure_erasures
+from bench.archive.expiry import COMMITS, measure_expiry
 from bench.archive.faults import USUAL_MIX, run_faults
 from bench.archive.following import measure_following
 from bench.archive.peer import build_peer
@@ -35,7 +36,18 @@ from bench.common import keep_part, print_figures
 from bench.simulation import histories
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "archive.json"
-PARTS: Final = (*COPY_PARTS, "tenfold", "compacted", "year", "erasures", "following", "aged", "faults", histories.PART)
+PARTS: Final = (
+    *COPY_PARTS,
+    "tenfold",
+    "compacted",
+    "year",
+    "erasures",
+    "following",
+    "aged",
+    "faults",
+    *COMMITS,
+    histories.PART,
+)
 """In this order, so that no deletion of a thousand partitions disturbs a comparison."""
 _PARTITIONS: Final = 1000
 _FOLLOWING_SECONDS: Final = 90
@@ -59,6 +71,8 @@ def measure_part(part: str, servers: ArchiveServers, options: argparse.Namespace
         return measure_aged_restore(servers, partitions, options.commits, console.print)
     if part == "compacted":
         return measure_compacted_restore(servers, max(100, round(_COMPACTED_KEYS * scale)))
+    if part in COMMITS:
+        return asdict(asyncio.run(measure_expiry(part, servers, scale)))
     if part == "faults":
         mix = {fault: math.ceil(count * scale) for fault, count in USUAL_MIX.items()}
         result = run_faults(servers.folder / "faults", servers.s3, options.seed, mix)

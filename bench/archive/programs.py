@@ -36,7 +36,7 @@ class MeasuredProgram:
     def __init__(self, command: Sequence[str], log: Path, environment: Mapping[str, str] | None = None) -> None:
         self.log = log
         self.started = time.monotonic()
-        self._cpu_seconds = self._rss_mb = 0.0
+        self.cpu_seconds = self.rss_mb = 0.0
         with log.open("wb") as output:
             self._process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment
@@ -54,11 +54,11 @@ class MeasuredProgram:
             pid = self._process.pid
             with suppress(ProcessLookupError):
                 if found := re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{pid}/status").read_text()):
-                    self._rss_mb = int(found[1]) / 1024
+                    self.rss_mb = int(found[1]) / 1024
             ended, status, usage = os.wait4(pid, os.WNOHANG)
             if ended:
                 self._process.returncode = os.waitstatus_to_exitcode(status)
-                self._cpu_seconds = usage.ru_utime + usage.ru_stime
+                self.cpu_seconds = usage.ru_utime + usage.ru_stime
         return self._process.returncode
 
     def send_signal(self, number: signal.Signals) -> None:
@@ -69,7 +69,8 @@ class MeasuredProgram:
     def kill(self) -> None:
         """End it without warning."""
         self.send_signal(signal.SIGKILL)
-        self._process.wait()
+        while self.poll() is None:
+            time.sleep(POLL_SECONDS)
 
     def explain_exit(self) -> str:
         """Its exit code and its last words."""
@@ -87,4 +88,4 @@ class MeasuredProgram:
         if self.poll() != expected_code:
             raise RuntimeError(self.explain_exit())
         seconds = (done_at or time.monotonic()) - self.started
-        return ProgramCost(round(seconds, 3), round(self._cpu_seconds, 3), round(self._rss_mb, 1))
+        return ProgramCost(round(seconds, 3), round(self.cpu_seconds, 3), round(self.rss_mb, 1))

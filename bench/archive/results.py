@@ -28,6 +28,7 @@ AT_MOST: Final = {
     "compacted_restore_size": 3,
     "plan_year_s": 5,
     "erasure_growth": 2.5,
+    "expiry_rss_mb": 300,
     "violations": 0,
     "aged_violations": 0,
 }
@@ -100,6 +101,8 @@ def compute_figures(parts: MeasuredParts) -> dict[str, float]:
         ) / 3600
     if compacted := parts.get("compacted"):
         figures["compacted_restore_size"] = compacted["largest_bytes"] / compacted["compacted_bytes"]
+    if sizes := [parts[name]["rss_mb"] for name in ("expiry", "expiry-minio") if name in parts]:
+        figures["expiry_rss_mb"] = max(sizes)
     if faults := parts.get("faults"):
         figures["faults"] = sum(faults["while_archiving"].values()) + sum(faults["while_restoring"].values())
         figures["violations"] = len(faults["violations"])

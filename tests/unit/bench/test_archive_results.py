@@ -31,6 +31,11 @@ def test_the_worse_size_counts_and_a_peer_that_did_not_run_gives_no_figure():
     assert list_missed(figures | {"violations": 1, "faults": 300}) == ["archive_vs_limit", "violations"]
 
 
+def test_the_operators_memory_counts_in_the_worse_store():
+    figures = compute_figures({"expiry": {"rss_mb": 170}, "expiry-minio": {"rss_mb": 301}})
+    assert (figures, list_missed(figures)) == ({"expiry_rss_mb": 301}, ["expiry_rss_mb"])
+
+
 @pytest.mark.parametrize(
     ("restored", "resumes_at", "violation"),
     [
