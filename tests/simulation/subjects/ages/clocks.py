@@ -9,7 +9,7 @@ from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.replays.workers import ReplayWorkers
 
-_RETURN_SECONDS = 300
+_RETURN_SECONDS = 400
 POD_COMMAND = contextvars.ContextVar("pod_command", default=())
 """The command of the pod whose task runs."""
 
@@ -42,8 +42,8 @@ class WrongClocks(Subject):
         """The manual: the writer dates points in the future until a few minutes after its clock was ahead."""
         return any(0 <= created - since < _RETURN_SECONDS for since in self.ahead_since)
 
-    def run_wrong(self, whose, error):
-        """For 15 seconds the clock of the "writer" or the "operator" is ahead by ``error`` seconds."""
+    def run_wrong(self, whose, error, seconds):
+        """For so many seconds the clock of the "writer" or the "operator" is ahead by ``error`` seconds."""
         simulation = self.simulation
 
         def read_time():
@@ -56,7 +56,9 @@ class WrongClocks(Subject):
         if whose == "writer" and error > 0:
             self.ahead_since.append(simulation.now)
         with patch.object(time, "time", read_time):
-            simulation.wait(15)
+            simulation.wait(3)
+            simulation.loop.jump(seconds - 15)
+            simulation.wait(12)
         is_in_future = simulation.get_status(ARCHIVE)["restorePoint"] > simulation.write_date(simulation.now + 120)
         if is_in_future and simulation.is_ready(ARCHIVE):
             simulation.violate("an Archive isn't ready with a point in the future", simulation.get_status(ARCHIVE))

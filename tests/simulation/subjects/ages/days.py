@@ -139,7 +139,8 @@ class Days(Subject):
                 whose = fault.partition("'")[0]
                 errors = (10 * DAY,) if whose == "operator" else (HOUR, 3 * DAY, 30 * DAY)
                 simulation.traffic.produce(chance)
-                simulation.clocks.run_wrong(whose, chance.choice(errors) * (1 if "ahead" in fault else -1))
+                error = chance.choice(errors) * (1 if "ahead" in fault else -1)
+                simulation.clocks.run_wrong(whose, error, chance.choice((15, 90)))
                 simulation.traffic.produce(chance)
                 self._await_point("the archive goes on within minutes once a wrong clock is right", 300)
             case "lost pack":
