@@ -15,7 +15,7 @@ _LONGER = 120
 _POINT_SECONDS = 120
 """The manual: an Archive is ready with a restore point of the last two minutes."""
 _FAULTS = (
-    *[None] * 12,
+    *[None] * 10,
     "long transaction",
     "writer's clock ahead",
     "writer's clock behind",
@@ -23,6 +23,8 @@ _FAULTS = (
     "lost pack",
     "lost pack and a verification",
     "lost summary",
+    "unclean election",
+    "new partition",
     "outage",
     "new operator",
     "new writer",
@@ -50,7 +52,7 @@ class Days(Subject):
         self.erased_topics = chance.choice(
             ((None,), (None,), (None, None, None, None, LEDGER, ORDERS, CUSTOMERS), (LEDGER,), (CUSTOMERS,))
         )
-        self.count = 0
+        self.count, self._jumps = 0, []
 
     def begin(self):
         self._await_point()
@@ -98,6 +100,13 @@ class Days(Subject):
         elif rehearsal:
             simulation.restores.rehearse(chance.choice((0, 0.3, 0.6, 1)), has_small_disk="small" in rehearsal)
 
+    def add_running_time(self, time, seconds):
+        """The time at which processes have run for ``seconds`` since ``time``. They stand still in a jump."""
+        end = time + seconds
+        for start, length in self._jumps:
+            end += length * (time - 0.002 <= start < end)
+        return end
+
     def heal(self):
         self.simulation.losses.let_verification_end()
 
@@ -105,6 +114,7 @@ class Days(Subject):
         simulation = self.simulation
         if (simulation.now + seconds) // DAY > simulation.now // DAY:
             simulation.backups.take()
+        self._jumps.append((simulation.now, seconds))
         simulation.loop.jump(seconds)
         simulation.kafka.clean()
 
@@ -150,6 +160,14 @@ class Days(Subject):
                 simulation.losses.verify()
             case "lost summary":
                 simulation.losses.lose_summary(chance)
+            case "unclean election":
+                simulation.traffic.elect_unclean(chance.choice((1, 2, 4)))
+                simulation.traffic.produce(chance)
+                self._await_point()
+            case "new partition":
+                simulation.traffic.add_partition()
+                simulation.traffic.produce(chance)
+                self._await_point()
             case "new operator":
                 simulation.start_operator()
             case "new writer":

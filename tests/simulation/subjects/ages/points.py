@@ -74,7 +74,7 @@ class OfferedPoints(Subject):
         """Compare a `PartitionCopy` with what Kafka had at the point."""
         simulation, traffic, (start, end) = self.simulation, self.simulation.traffic, point.spans[place]
         what = f"{what} of {self._describe(point)}, in {place[0]}-{place[1]} from {start} to {end},"
-        had = [one for one in traffic.list_written(*place) if start <= one.record.offset < end]
+        had = [one for one in traffic.list_written(*place, point.time) if start <= one.record.offset < end]
         if strays := [one for one in copy.records if not start <= one.record.offset < end]:
             simulation.violate("a restore has only the records of its point", f"{what} has {strays[0]}")
         excused = [*copy.holes, *simulation.losses.ranges[place]]
@@ -131,15 +131,17 @@ class OfferedPoints(Subject):
             if not simulation.clocks.may_be_misdated(created):
                 simulation.violate("only a wrong clock dates a point in the future", self._describe(point))
             return point
+        read_by = simulation.days.add_running_time(time, _SURVEY_SECONDS)
         for place in simulation.traffic.list_places():
             if place not in spans:
-                simulation.violate("a restore point has all selected topics", f"{self._describe(point)} lacks {place}")
+                if simulation.traffic.added.get(place, 0) < time:
+                    simulation.violate("a restore point has all selected topics", f"{self._describe(point)}: {place}")
                 continue
             start, end = spans[place]
-            for one in simulation.traffic.list_written(*place):
+            for one in simulation.traffic.list_written(*place, time):
                 is_inside = start <= one.record.offset < end
-                was_there = simulation.traffic.decided[one] < time and one.removed > time + _SURVEY_SECONDS
-                if (was_there and not is_inside) or (is_inside and one.record.appended > time + _SURVEY_SECONDS):
+                was_there = simulation.traffic.decided[one] < time and one.removed > read_by
+                if (was_there and not is_inside) or (is_inside and one.record.appended > read_by):
                     details = f"{self._describe(point)}, has {place} from {start} to {end}: {one}"
                     simulation.violate("a restore point has the offsets that Kafka had at its time", details)
             self._check_group(point, place, commit.point.complete_ms / 1000)
@@ -147,7 +149,8 @@ class OfferedPoints(Subject):
 
     def _check_group(self, point, place, complete):
         """While a transaction holds a partition back, a group may be set back, so that it skips nothing."""
-        had = self.simulation.traffic.list_group_offsets(place, complete - _SURVEY_SECONDS, complete + _SURVEY_SECONDS)
+        read_by = self.simulation.days.add_running_time(complete, _SURVEY_SECONDS)
+        had = self.simulation.traffic.list_group_offsets(place, complete - _SURVEY_SECONDS, read_by)
         found, highest = point.group_offsets.get(place), max(offset or point.spans[place][0] for offset in had)
         if found not in had and not (complete < point.time and (found or 0) <= highest):
             details = f"{self._describe(point)}, has {found} in {place}, and Kafka had {had}"
@@ -160,7 +163,8 @@ class OfferedPoints(Subject):
         for topic in (topic for topic in commit.point.topics if topic.name in traffic.names):
             told = await assess_topic(catalog, commit.number, topic)
             for own in (own for own in commit.positions if own.topic_id == topic.topic_id):
-                number = own.partition
+                if (number := own.partition) >= len(topic.ends):
+                    continue
                 ranges[own], places[own] = (topic.starts[number], topic.ends[number]), (topic.name, number)
                 copies[own] = PartitionCopy([], told.missing.get(number, ()), told.is_exact)
         positions = {own: start for own, (start, _) in ranges.items()}

@@ -40,12 +40,13 @@ class OneBroker(ExternalCluster):
 class AgedTraffic(Subject):
     """``orders`` keeps records for two days, the ledger keeps them for ever, and ``customers`` is compacted.
 
-    Each record has a number of its own in its only header. A key stays in its partition.
+    Each record has a number of its own in its only header. A key of ``customers`` stays in its partition.
 
     Attributes:
         ledger: the name of the ledger's topic.
         keys: the customers who are active.
         decided: when each `WrittenRecord` became readable for a consumer of committed records.
+        added: when each partition was created that its topic didn't have from the start.
     """
 
     name = "traffic"
@@ -56,7 +57,7 @@ class AgedTraffic(Subject):
         self._history = KafkaHistory()
         self._history.follow(kafka)
         self._numbers, self._by_number, self._transaction = itertools.count(1), {}, None
-        self.decided = {}
+        self.decided, self.added, self._elections = {}, {}, []
         self.keys = [self._make_key() for _ in range(_LIVE_KEYS)]
         self.ledger = chance.choice((LEDGER, LEDGER, LEDGER, LEDGER, "__connect-ledger"))
         self.compaction_lag = chance.choice((0, 9 * HOUR, 9 * HOUR))
@@ -101,6 +102,19 @@ class AgedTraffic(Subject):
         self._transaction = None
         self._note_decided(ORDERS)
 
+    def elect_unclean(self, batches):
+        """The ledger's first partition loses its last batches."""
+        partition = self.simulation.kafka.topics[self.ledger].partitions[0]
+        if partition.batches:
+            partition.elect_unclean(partition.batches[-batches:][0].base)
+            self._history.note_election(partition)
+            self._elections.append((partition.place, self.simulation.now))
+
+    def add_partition(self):
+        count = len(self.simulation.kafka.topics[ORDERS].partitions)
+        self.simulation.kafka.add_partitions(ORDERS, count + 1)
+        self.added[ORDERS, count] = self.simulation.now
+
     def retire_key(self):
         """The key of a customer who leaves. No producer writes it again."""
         self.keys.append(self._make_key())
@@ -113,10 +127,15 @@ class AgedTraffic(Subject):
     def list_places(self):
         return [one.place for name in self.names for one in self.simulation.kafka.topics[name].partitions]
 
-    def list_written(self, name, partition):
-        """All records that producers have ever committed to a partition. An Erasure's tombstones aren't among them."""
+    def list_written(self, name, partition, time=None):
+        """All records that producers have committed to a partition. An Erasure's tombstones aren't among them.
+
+        Of the logs before and after an unclean election, the one counts that Kafka had at ``time``, or else now.
+        """
+        time = time or self.simulation.now
+        until = min((at for place, at in self._elections if place == (name, partition) and at > time), default=math.inf)
         written = self._history.find(self.simulation.kafka, name).written[partition]
-        return [one for one in written if one in self.decided]
+        return [one for one in written if one in self.decided and one.lost > time and one.record.appended < until]
 
     def list_group_offsets(self, place, first, last):
         """The offsets that the group had in a partition between two times. None stands for no offset."""
