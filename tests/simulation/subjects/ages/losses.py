@@ -28,7 +28,7 @@ class LostObjects(Subject):
     def lose_pack(self, chance):
         """Lose one of the packs that have the users' records."""
         packs = self.simulation.run(self._list_packs())
-        if names := sorted(packs.keys() - self.names):
+        if names := sorted(packs):
             name = chance.choice(names)
             self.simulation.archive.bucket.lose(name)
             self.names.add(name)
@@ -36,6 +36,10 @@ class LostObjects(Subject):
             for place, first, end in packs[name]:
                 self.ranges[place].append((first, end))
                 self._unnoticed[place].append((first, end))
+
+    def is_named_in(self, text):
+        """Whether a text names a lost pack. When an Erasure writes its day again, its place gets the name "damaged"."""
+        return any(name in text for name in self.names) or bool(self.names and "/damaged" in text)
 
     def lose_summary(self, chance):
         bucket = self.simulation.archive.bucket
@@ -96,4 +100,4 @@ class LostObjects(Subject):
             if topic.name in self.simulation.traffic.names:
                 async for _, chunk in catalog.stored_chunks(topic.topic_id):
                     packs[chunk.pack.name].append(((topic.name, chunk.place.partition), chunk.first, chunk.end))
-        return packs
+        return {name: chunks for name, chunks in packs.items() if name in self.simulation.archive.bucket.objects}

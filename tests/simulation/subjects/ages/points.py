@@ -179,7 +179,7 @@ class OfferedPoints(Subject):
         try:
             records = parse_batches(await repository.read_chunk(chunk))
         except DamagedArchiveError:
-            if chunk.pack.name not in self.simulation.losses.names:
+            if not self.simulation.losses.is_named_in(chunk.pack.name):
                 raise
             return []
         return self.simulation.traffic.identify(chunk.pack.name, place, map(read_content, records))

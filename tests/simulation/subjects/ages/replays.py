@@ -35,7 +35,7 @@ class AgedReplays(Subject):
         self._incomplete.clear()
         for name in simulation.traffic.names:
             result, entries = simulation.archive.read("--topic", name)
-            is_damaged = result.exit_code == 1 and any(lost in result.stderr for lost in simulation.losses.names)
+            is_damaged = result.exit_code == 1 and simulation.losses.is_named_in(result.stderr)
             if result.exit_code not in (0, _INCOMPLETE) and not is_damaged:
                 simulation.violate("the bucket and the root key open all of the archive", result.stderr)
                 continue

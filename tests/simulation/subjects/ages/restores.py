@@ -16,7 +16,6 @@ _OLDER = re.compile(r'allowOlderThan: "(.+?)"')
 _SMALL_DISK = 2000
 _OWN_BYTES = 20_000
 """Room for the record that a restore keeps of itself."""
-_RECORD_OVERHEAD = 30
 
 
 class AgedRestores(Subject):
@@ -76,7 +75,7 @@ class AgedRestores(Subject):
         if status["commit"] != point.commit:
             simulation.violate("a restore takes the point that was chosen", f"{point.commit}: {status}")
         consents = simulation.manifests[key]["spec"]["restoreFrom"].get("allowMissing", ())
-        if sound := [name for name in consents if name.startswith("packs/") and name not in simulation.losses.names]:
+        if sound := [name for name in consents if name.startswith("packs/") and not simulation.losses.is_named_in(name)]:
             simulation.violate("a restore calls only lost objects damaged", sound)
         for place in point.spans.keys() & simulation.traffic.list_places():
             read = simulation.points.copies[point.commit][place]
@@ -102,12 +101,15 @@ class AgedRestores(Subject):
             self.simulation.violate("a group resumes at the first record that it hasn't read", details)
 
     def _check_size(self, point, place, copied):
-        """Kafka's own log is the measure, with all that ``min.compaction.lag.ms`` lets it keep."""
+        """Kafka's own log is the measure, with all that ``min.compaction.lag.ms`` lets it keep.
+
+        Only values count, since a restore keeps the tombstones that a group has yet to read.
+        """
         simulation, end = self.simulation, point.spans[place][1]
         recent = point.time - simulation.traffic.compaction_lag
         written = [one for one in simulation.traffic.list_written(*place) if one.record.offset < end]
         had = [one for one in written if one.removed > point.time or one.record.appended > recent]
-        before, after = (sum(_RECORD_OVERHEAD + len(one.record.value or b"") for one in of) for of in (had, copied))
+        before, after = (sum(len(one.record.value or b"") for one in of) for of in (had, copied))
         if after > 3 * before and CUSTOMERS not in simulation.erasures.ever_held:
-            details = f"{place} had {before} bytes, and gets {after}"
+            details = f"{place} had {before} bytes of values, and gets {after}"
             simulation.violate("a compacted topic comes back at about the size that it had", details)
