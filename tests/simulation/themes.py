@@ -83,11 +83,11 @@ THEMES = {
         archives.Disasters,
         archives.ArchivedRevocations,
     ),
-    "ages": AGES,
     "recoveries": (ExternalCluster, ReplayWorkers, *RECOVERIES),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
     "formats": (ExternalCluster, ReplayWorkers, *FORMATS),
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
+    "ages": AGES,
     "shared": (ExternalCluster, Faults, GitOps, ReplayWorkers, *SHARED),
     "operations": OPERATIONS,
     "production": PRODUCTION,
@@ -109,7 +109,7 @@ LENGTHS = {
     "production": 8,
 }
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
-_SHARES = {"shared": 7, "archives": 1, "disasters": 1, "keys": 1, "production": 0, "ages": 0}
+_SHARES = {"shared": 6, "ages": 1, "archives": 1, "disasters": 1, "keys": 1, "production": 0}
 """The turns that a theme gets, where it isn't three. Those with one take several times as long as the others.
 
 The theme ``production`` has a benchmark and seeds of its own.

@@ -13,7 +13,7 @@ from tests.simulation.themes import COMMON, THEMES
 from tests.support.docs import ROOT
 
 _HISTORIES = {"topics": 4, "retention": 6, "users": 4, "archives disasters": 2, "production": 4}
-_OTHER_THEMES = [theme for theme in THEMES if theme not in (*" ".join(_HISTORIES).split(), "ages")]
+_OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).split()]
 """They cost more, and get one history each. They share a process, whose start costs more than a history."""
 
 

@@ -54,6 +54,8 @@ class AgedRestores(Subject):
         simulation.kafkas.remove(kafka)
 
     def _size_disk(self):
+        if CUSTOMERS in self.simulation.erasures.ever_held:
+            return 2**30  # the manual: a held topic comes back with all its updates
         return 3 * self.simulation.kafka.brokers[0].most_used_bytes + _OWN_BYTES
 
     def _attend(self, key, kafka):

@@ -82,8 +82,8 @@ class AgedTraffic(Subject):
         if len(self._quiet_keys) > 1 and chance.random() < 0.6:
             updates.append((self._quiet_keys.pop(), None))
         self._write(CUSTOMERS, updates)
-        if chance.random() < 0.6:
-            self._write(self.ledger, [(chance.choice(self.keys), b"an entry")])
+        if chance.random() < 0.8:
+            self._write(self.ledger, [(key, b"an entry") for key in (self.keys[0], chance.choice(self.keys))])
         if self._transaction is None and (outcome := chance.choice((None, "commit", "commit", "abort"))):
             self.begin_transaction()
             self.end_transaction(outcome)
