@@ -27,6 +27,15 @@ async def find_last_old_commit(catalog: Catalog, time_ms: int, now_ms: int) -> A
     return last
 
 
+async def find_last_commit_to_lock(catalog: Catalog, time_ms: int, now_ms: int) -> ArchiveCommit | None:
+    """As `find_last_old_commit`, but it also passes over a wrong date that is past by now.
+
+    Expiry waits at such a date. The first locks of the commits behind it end by their own dates all the same.
+    """
+    found = await find_last_old_commit(catalog, time_ms, now_ms), await catalog.find_point(time_ms)
+    return max(filter(None, found), key=lambda commit: commit.number, default=None)
+
+
 async def explain_misdated_commit(catalog: Catalog, time_ms: int, now_ms: int) -> str:
     """The reason that commits from before ``time_ms`` don't expire, if a later date stands before them; else empty.
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sluice.archive.commit_times import explain_misdated_commit, find_last_old_commit
+from sluice.archive.commit_times import explain_misdated_commit, find_last_commit_to_lock, find_last_old_commit
 from sluice.archive.store import DAY_MS
 from tests.support.archives import ArchiveBuilder
 
@@ -33,3 +33,15 @@ async def test_commits_in_the_future_are_passed_over_and_no_wrong_date_lets_youn
     found = await find_last_old_commit(archive.catalog, *times)
     assert (found and found.number) == last
     assert is_told in (None, bool(await explain_misdated_commit(archive.catalog, *times)))
+
+
+async def test_commits_behind_a_wrong_date_get_longer_locks_while_their_expiry_waits():
+    archive = await ArchiveBuilder.create()
+    start = archive.now_ms
+    for day in (1, 6, 2, 3, 4, 5, 6, 7):
+        archive.now_ms = start + day * DAY_MS - 3_600_000
+        await archive.commit(point=True)
+    await archive.catalog.refresh()
+    times = start + 4 * DAY_MS, start + 7 * DAY_MS
+    assert (await find_last_old_commit(archive.catalog, *times)).number == 1
+    assert (await find_last_commit_to_lock(archive.catalog, *times)).number == 5

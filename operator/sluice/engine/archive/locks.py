@@ -14,7 +14,7 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.archive.commit_times import find_last_old_commit
+from sluice.archive.commit_times import find_last_commit_to_lock
 from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.keyrings import LOCK_MARGIN_MS
 from sluice.archive.longer_locks import LockedBatch, lock_amendments, lock_commits
@@ -136,7 +136,7 @@ async def _find_staying(scan: ArchiveScan, now: int) -> _StayingCommits | None:
     """The commits that need longer locks for held topics, for replays, or for the newest restore point."""
     catalog, keep = scan.repository.catalog, milliseconds(find_keep_in_force(scan.archive))
     lead = find_lead(timedelta(milliseconds=keep)) // timedelta(milliseconds=1)
-    if (last := await find_last_old_commit(catalog, now - keep + lead, now)) is None:
+    if (last := await find_last_commit_to_lock(catalog, now - keep + lead, now)) is None:
         return None
     expiry, topics = catalog.amendments.expiry, await catalog.topics()
     topic_ids = {*expiry.delayed, *await find_held_topics(scan)}
