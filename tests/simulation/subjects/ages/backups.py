@@ -32,7 +32,8 @@ class VaultBackups(Subject):
         simulation = self.simulation
         if not simulation.archive.uses_vault:
             return
-        told = [one.time for one in simulation.find_notices(ARCHIVE) if (one.source, one.reason) == ("event", _ROTATED)]
+        notices = [one for one in simulation.find_notices(ARCHIVE) if one.source == "event"]
+        told = [one.time for one in notices if one.reason == _ROTATED]
         self._backups = [(taken, versions) for taken, versions in self._backups if taken > max(told, default=0)]
         for taken, versions in self._backups[:1]:
             try:
@@ -45,6 +46,8 @@ class VaultBackups(Subject):
             simulation.violate("expiry doesn't rotate Vault's key", f"it has version {rotations + 1}")
         (audit,) = simulation.kafka.topics[_AUDIT].partitions
         entries = sum(_ROTATED.encode() in record.value for record in audit.records())
+        # The manual: an Event stands in for an entry that Kafka refuses, as it does one with a date in the future.
+        entries += sum(one.reason == "NotRecorded" and "new version" in one.text for one in notices)
         if min(len(told), entries) < rotations:
             details = f"{rotations} rotations, {len(told)} Events and {entries} entries"
             simulation.violate("each rotation has an Event and an audit entry", details)

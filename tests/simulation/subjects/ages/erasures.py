@@ -62,7 +62,7 @@ class NightlyErasures(Subject):
         simulation.apply(*self._hold, {"clusterRef": CLUSTER_REF, "topics": [name], "reason": "a case"})
         simulation.archive.wait_until(lambda: simulation.is_ready(self._hold), 30)
         simulation.expect_ready(self._hold)
-        self.held, self._held_since = name, simulation.now
+        self.held, self._held_since, self._held_chunks = name, simulation.now, set()
         self.ever_held.add(name)
 
     def compare(self):
@@ -78,17 +78,21 @@ class NightlyErasures(Subject):
         self._last_held = simulation.now if self.held else self._last_held
         if simulation.archive.rewritten and not simulation.archive.is_locked:
             simulation.run(self._check_replaced_packs())
-        is_locked = simulation.get_condition(ARCHIVE, "Locked").get("status") == "True"
-        if is_locked and self.held and simulation.now - self._held_since > HOUR:
-            simulation.run(self._check_locks())
+        if self.held:
+            simulation.run(self._check_held_chunks())
 
-    async def _check_locks(self):
+    async def _check_held_chunks(self):
         simulation, catalog = self.simulation, self.simulation.archive.repository.catalog
-        async for commit, chunk in catalog.stored_chunks(simulation.kafka.topics[self.held].id):
+        stored = [pair async for pair in catalog.stored_chunks(simulation.kafka.topics[self.held].id)]
+        before, self._held_chunks = self._held_chunks, {(n, c.place.partition, c.first, c.end) for n, c in stored}
+        if gone := sorted(before - self._held_chunks):
+            simulation.violate("a hold stops expiry", f"{self.held} lacks commit, partition and offsets {gone[0]}")
+        is_locked = simulation.get_condition(ARCHIVE, "Locked").get("status") == "True"
+        for commit, chunk in stored if is_locked and simulation.now - self._held_since > HOUR else ():
             for name in (f"commits/{commit:020}", chunk.pack.name):
-                for stored in simulation.archive.bucket.objects.get(name, ())[:1]:
-                    if stored.locked_until / 1000 < simulation.now:
-                        details = f"the lock of {name} ended at {simulation.write_date(stored.locked_until / 1000)}"
+                for version in simulation.archive.bucket.objects.get(name, ())[:1]:
+                    if version.locked_until / 1000 < simulation.now:
+                        details = f"the lock of {name} ended at {simulation.write_date(version.locked_until / 1000)}"
                         simulation.violate("held records stay locked while Locked is true", details)
 
     async def _check_replaced_packs(self):
