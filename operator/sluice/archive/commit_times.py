@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from contextlib import aclosing
+
 from sluice.archive.catalog import Catalog
+from sluice.archive.summaries import CommitSummary, cover_commits
 from sluice.plan.archive.clocks import MOST_SKEW_MS
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.times import format_ms
@@ -32,8 +35,19 @@ async def find_last_commit_to_lock(catalog: Catalog, time_ms: int, now_ms: int) 
 
     Expiry waits at such a date. The first locks of the commits behind it end by their own dates all the same.
     """
-    found = await find_last_old_commit(catalog, time_ms, now_ms), await catalog.find_point(time_ms)
-    return max(filter(None, found), key=lambda commit: commit.number, default=None)
+    last, head = await find_last_old_commit(catalog, time_ms, now_ms), catalog.head
+
+    def has_old_point(summary: CommitSummary) -> bool:
+        return summary.point_ms is not None and summary.point_ms <= time_ms
+
+    later = cover_commits(last.number + 1 if last else catalog.first_commit, head.number if head else 0)
+    # A lost commit is reported when its lock is to be extended, and must not cost the others theirs.
+    walk = catalog.tree.walk(later, (), has_old_point, backwards=True, on_damage=lambda *_: None)
+    async with aclosing(walk) as commits:
+        async for commit in commits:
+            if commit.time_ms <= time_ms:
+                return commit
+    return last
 
 
 async def explain_misdated_commit(catalog: Catalog, time_ms: int, now_ms: int) -> str:
