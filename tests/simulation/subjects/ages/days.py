@@ -1,4 +1,4 @@
-"""A day in the life of the archive. Two or three times a day records arrive and Sluice runs; in between the clock jumps."""
+"""A day of the archive. Two or three times a day records arrive and Sluice runs; in between the clock jumps."""
 
 import random
 from datetime import datetime

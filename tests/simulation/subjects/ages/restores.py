@@ -77,7 +77,9 @@ class AgedRestores(Subject):
         if status["commit"] != point.commit:
             simulation.violate("a restore takes the point that was chosen", f"{point.commit}: {status}")
         consents = simulation.manifests[key]["spec"]["restoreFrom"].get("allowMissing", ())
-        if sound := [name for name in consents if name.startswith("packs/") and not simulation.losses.is_named_in(name)]:
+        if sound := [
+            name for name in consents if name.startswith("packs/") and not simulation.losses.is_named_in(name)
+        ]:
             simulation.violate("a restore calls only lost objects damaged", sound)
         for place in point.spans.keys() & simulation.traffic.list_places():
             read = simulation.points.copies[point.commit][place]
