@@ -162,3 +162,23 @@ async def test_locked_is_unknown_while_passes_fail_or_the_archive_is_paused():
     assert world.condition(ARCHIVE, "Locked") == ("Unknown", "Paused")
     await go_on(world, seconds=1)
     assert world.condition(ARCHIVE, "Locked") == ("True", "Kept")
+
+
+async def test_expiry_does_not_end_inside_a_summary_that_stands_in_for_a_lost_commit():
+    world = await start_archive(keep_days=2, **LOCKED)
+    orders, start = world.writer.add_topic("orders"), world.now
+    put_hold(world, "orders")
+    for offset in range(64):
+        world.writer.append(orders, 0, [b"held"])
+        world.writer.starts[orders, 0] = offset + 1  # so that no later point needs this commit
+        await commit(world)
+        world.now += timedelta(seconds=10)
+    await go_on(world, seconds=1)  # writes the summary
+    world.bucket().lose(f"commits/{11:020}")
+    for cutoff in (-DAY, timedelta(seconds=400), timedelta(minutes=20)):
+        world.now = start + 2 * DAY + cutoff
+        world.restart()
+        await go_on(world, seconds=0)
+    catalog = (await world.context.archives.open(world.resource(ARCHIVE))).catalog
+    assert catalog.amendments.expiry.first_commit > 64
+    assert (await catalog.extents(orders))[0].covered == [(0, 64)]
