@@ -97,7 +97,7 @@ class _LastOffsets:
         return self._offsets
 
 
-class PartitionScan:
+class CompactedScan:
     """The scan of a partition's offsets ``[start, end)``, which has ``reached`` one of them.
 
     Old tombstones below ``tombstones_end`` are left out too. That is right only if nobody has their keys' values.
@@ -175,7 +175,7 @@ class KeyScans:
 
     def __init__(self, options: RestoreOptions) -> None:
         self._compacted, self._most_keys = options.compacted, options.most_keys
-        self.running: dict[PartitionId, PartitionScan] = {}
+        self.running: dict[PartitionId, CompactedScan] = {}
         self.results: dict[PartitionId, KeptRecords] = {}
         self._size = 0
 
@@ -185,7 +185,7 @@ class KeyScans:
         """Forget the former round, and scan these ranges."""
         self.results, self._size = {}, 0
         self.running = {
-            place: PartitionScan(place, *span, self._compacted[place.topic_id], tombstone_ends[place])
+            place: CompactedScan(place, *span, self._compacted[place.topic_id], tombstone_ends[place])
             for place, span in ranges.items()
         }
 
@@ -225,7 +225,7 @@ class KeyScans:
             self._finish(list(self.running))
             return
         size = done
-        staying: dict[PartitionId, PartitionScan] = {}
+        staying: dict[PartitionId, CompactedScan] = {}
         for place, scan in sorted(self.running.items(), key=lambda item: -item[1].size):
             is_first = not staying and not self.results
             if is_first or (size + scan.size <= self._most_keys // 2 and len(staying) < len(self.running) // 2):
