@@ -16,6 +16,7 @@ import contextlib
 import itertools
 import json
 from collections import Counter, defaultdict
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -31,8 +32,10 @@ from sluice.worker.archiver.maintenance import run_mounted_task
 from sluice.worker.archiver.process import ArchiveWriter, open_bucket
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import ExitCode, find_exit_code
-from sluice.worker.restore.mounted_archive import MountedArchive
 from tests.simulation.obstacles import QUOTA, build_pending_status, tell_creation
+
+with suppress(ImportError):  # the workers of release 0.3.0 read by grants
+    from sluice.worker.restore.mounted_archive import MountedArchive
 
 _INDEX = "batch.kubernetes.io/job-completion-index"
 _JOB_NAME = "batch.kubernetes.io/job-name"
@@ -323,9 +326,9 @@ class JobController:
             container.worker = ArchiveWriter(assignment, find("--credentials"), find("--topics"), connect)
         else:
             assignment, files = Assignment.read(find("--plan"), digest), (find("--pace"), find("--grant"))
-            restored = MountedArchive(find("--archive"), maintenance.open_store) if "--archive" in options else None
+            archives = [MountedArchive(find("--archive"), maintenance.open_store)] if "--archive" in options else []
             container.worker = process.Worker(
-                assignment, find("--credentials"), container.index, *files, self.signed_reader, restored
+                assignment, find("--credentials"), container.index, *files, self.signed_reader, *archives
             )
         counts = await container.worker.run()
         return (ExitCode.STOPPED if counts is None else ExitCode.DONE), {"error": ""}

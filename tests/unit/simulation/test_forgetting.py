@@ -11,7 +11,14 @@ from tests.simulation.history import _draw_acts
 from tests.simulation.simulation import Simulation
 from tests.simulation.themes import THEMES
 
-LIMITED = ("AuditService._written", "Events._sent", "Events._tokens", "Index._gone", "WriteRates._meters")
+LIMITED = (
+    "AuditService._written",
+    "Events._sent",
+    "Events._tokens",
+    "Index._gone",
+    "TopicClasses._known",
+    "WriteRates._meters",
+)
 """Attributes that may name deleted objects, since they are pruned by size or age whenever they grow."""
 
 

@@ -3,17 +3,20 @@
 A point's records are read without the operator and the workers, but through the catalog that chooses their chunks.
 """
 
+from contextlib import suppress
 from datetime import datetime
 from typing import NamedTuple
 
 from sluice.archive.errors import ArchiveError, DamagedArchiveError
-from sluice.archive.points import assess_topic
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.archive import KEEP
 from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, GROUP
 from tests.simulation.subjects.archives.model import read_content
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.support.archives import parse_batches
+
+with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
+    from sluice.archive.points import assess_topic
 
 _EXPIRY_SLACK = 4 * DAY
 """The manual: what is older than keep is gone within four days."""

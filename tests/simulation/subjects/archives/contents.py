@@ -1,16 +1,19 @@
 """An auditor who reads each commit with the root key, and compares the archive with all that Kafka has had."""
 
 import math
+from contextlib import suppress
 from datetime import UTC, datetime
 
 from sluice.archive.errors import ArchiveError
-from sluice.archive.points import assess_topic
 from sluice.archive.repository import ArchiveRepository
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.clients import CUSTOMERS, GROUPS
 from tests.simulation.subjects.archives.model import list_values_between, read_content
 from tests.simulation.subjects.archives.storage import ARCHIVE, COPIES
 from tests.support.archives import parse_batches, read_archived
+
+with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
+    from sluice.archive.points import assess_topic
 
 _OWN_TOPICS = ("sluice-replay-audit", "sluice-replay-ledger")
 _DAY_CLOSES = 600

@@ -2,13 +2,16 @@
 
 import itertools
 import time
+from contextlib import suppress
 from dataclasses import replace
 from unittest.mock import patch
 
-from sluice.worker.archiver import clock
 from tests.simulation.subject import Subject, action, to_seconds
 from tests.simulation.subjects.archives.clients import CUSTOMERS, GROUPS, ORDERS
 from tests.simulation.subjects.archives.storage import ARCHIVE
+
+with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
+    from sluice.worker.archiver import clock
 
 _YOUNG_SECONDS = 30
 """The manual: a point every ten seconds, which waits five for transactions."""
