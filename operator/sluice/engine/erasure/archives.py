@@ -26,6 +26,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.plan.archive.amendments import Amendments
 from sluice.plan.archive.commits import GapCause, KeyId, PartitionId
+from sluice.plan.archive.following import format_key_day
 from sluice.plan.archive.health import read_time
 from sluice.plan.archive.key_replacement import promise_unreadable
 from sluice.plan.archive.selection import select_topics
@@ -125,7 +126,8 @@ class ErasureArchives:
         self, one: ErasureInArchive, target: ErasureTarget, ends: Mapping[int, int], admin: KafkaAdmin, key: bytes
     ) -> dict[PartitionId, int]:
         """These ``ends`` of Kafka's topic and all of earlier topics of its name; nothing if the key is hidden there."""
-        catalog = (await self._open(one)).catalog
+        repository = await self._open(one)
+        catalog = repository.catalog
         live = target.topic.id if target.topic else None
         places = {PartitionId(live, number): end for number, end in ends.items()} if live else {}
         if live:
@@ -136,7 +138,10 @@ class ErasureArchives:
                 places |= {PartitionId(topic.topic_id, number): _ALL_OFFSETS for number in range(topic.partitions)}
         own = [erased for erased in catalog.amendments.erased if erased.erasure == self._id]
         own = [erased for erased in own if erased.digest == hmac.digest(erased.salt, key, "sha256")]
-        return {} if own and all(own[-1].ends.get(place, 0) >= end for place, end in places.items()) else places
+        if own and all(own[-1].ends.get(place, 0) >= end for place, end in places.items()):
+            return {}
+        # An expired topic may have had this name. An end of 0 hides nothing in it, but has its keys destroyed in time.
+        return {PartitionId(topic_id, 0): 0 for topic_id in await _find_expired_topics(repository)} | places
 
     async def hide(self, one: ErasureInArchive, ends: Mapping[PartitionId, int], key: bytes) -> int:
         """Hide the key below ``ends``, if there are any, and return the number of the archive's amendments."""
@@ -270,6 +275,16 @@ class ErasureArchives:
                     read = sum(min(each.position, each.end) for each in known.values())
                     raise UnfinishedError(100 * read // max(1, sum(each.end for each in known.values())))
         return list(known.values())
+
+
+async def _find_expired_topics(repository: ArchiveRepository) -> list[str]:
+    """The ids of topics whose records and names have all expired, and whose keys aren't destroyed yet."""
+    catalog = repository.catalog
+    if (first := catalog.amendments.expiry.first_commit) == 1:
+        return []
+    last_day = format_key_day((await catalog.read_commit(first)).time_ms)
+    with_keys = {key.topic_id for key in await repository.keyrings.list_keys() if key.day <= last_day}
+    return sorted(with_keys - {topic.topic_id for topic in await catalog.topics()})
 
 
 def _list_former_keys(amendments: Amendments, number: int) -> set[KeyId]:
