@@ -260,6 +260,15 @@ async def test_a_record_that_has_just_expired_is_unreadable_by_the_certificates_
     assert await list_open(world) == [False]
 
 
+async def test_an_earlier_topic_that_has_expired_with_its_name_is_unreadable_by_that_date_too():
+    world = await make_world(**VAULT)
+    await world.writer.catalog.amend(ArchiveExpiry(world.writer.head.number))
+    assert [topic.topic_id for topic in await world.writer.catalog.topics()] == [world.live]
+    await erase(world)
+    await finish_day(world)
+    assert await list_open(world) == [False, False]
+
+
 async def test_a_date_that_passes_while_the_archive_does_nothing_is_taken_back():
     world = await make_world(in_kafka=False)
     key = await erase(world)
