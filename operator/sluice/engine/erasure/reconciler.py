@@ -17,7 +17,7 @@ from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure, Key, cluster_key, clusters_of, key_of, ready_condition
 from sluice.engine.erasure import compaction_settings
 from sluice.engine.erasure.archives import ErasureArchives
-from sluice.engine.erasure.audit import audit_erasure_result
+from sluice.engine.erasure.audit import audit_erasure_result, has_later_certificate
 from sluice.engine.erasure.copies import find_copies, has_new_copies
 from sluice.engine.erasure.key import delete_key, read_key
 from sluice.engine.erasure.observation import observe_erasure
@@ -250,6 +250,12 @@ class ErasureLifecycle:
             result = results.with_expiry(name, plan, result, target, later, now)
         elif expiry.is_erasure_overdue(result, now) and not expiry.is_erasure_overdue(result, result.at):
             result = results.overdue_result(name, plan, result, now)
+        elif not (progress := self.progress[erasure.key]).is_certified:
+            # After a restore of Kubernetes, the last certificate may have a date that this status doesn't know.
+            if await has_later_certificate(self.context, admin, erasure, result):
+                result = result.model_copy(update={"at": now})
+            else:
+                progress.is_certified = True
         if has_new_copies(self.context, erasure):
             copies = merge_copies(copies, await find_copies(self.context, erasure, plan.topic_id, None))
         if (result, copies) == (erasure.status.result, erasure.status.copies):
