@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
 from datetime import timedelta
 
 import pytest
@@ -69,6 +70,23 @@ async def test_the_date_follows_settings_that_keep_more(world, change, later):
     world.now += timedelta(hours=1)
     world.kafka.set_config(TOPIC, change)
     assert await read_settled_dates(world, key) == [FIRST, *later]
+
+
+async def test_a_result_that_a_backup_brings_back_is_certified_again_if_a_later_date_is_wrong_now(world):
+    key = put_erasure(world)
+    await world.settle(key)
+    world.kafka.set_config(TOPIC, {"retention.ms": "-1"})
+    assert await read_settled_dates(world, key) == [FIRST, None]
+    backup = deepcopy(world.status(key))
+    world.now += timedelta(hours=1)
+    world.kafka.set_config(TOPIC, {"retention.ms": str(DAY)})
+    _, _, date = await read_settled_dates(world, key)
+    assert date is not None
+    world.now += timedelta(hours=1)
+    world.kafka.set_config(TOPIC, {"retention.ms": "-1"})
+    world.store({**world.get(key), "status": backup})
+    world.restart()
+    assert await read_settled_dates(world, key) == [FIRST, None, date, None]
 
 
 async def test_a_topic_that_was_retained_with_its_floor_gets_a_date(world):
