@@ -192,7 +192,7 @@ async def describe_uncopied(context: Context, admin: KafkaAdmin, job: ReplayJob,
     others = [run.earlier for run in await _find_earlier_runs(context, admin, job, entry.plan)]
     positions = dict(zip((p.place for p in entry.plan.partitions), entry.positions, strict=False))
     return await asyncio.to_thread(
-        describe_missing, entry.plan, ranges_from(list_ranges(entry.plan), positions), others
+        describe_missing, hashes_of(job), entry.plan, ranges_from(list_ranges(entry.plan), positions), others
     )
 
 

@@ -308,9 +308,12 @@ def _explain_inexact_rest(runs: Sequence[EarlierReplay]) -> str:
 # -- a spec that another one has replaced ------------------------------------------------------------------------------
 
 
-def describe_missing(plan: ReplayPlan, left: Iterable[CopiedRange], others: Sequence[EarlierReplay]) -> str:
+def describe_missing(
+    own: ReplayHashes, plan: ReplayPlan, left: Iterable[CopiedRange], others: Sequence[EarlierReplay]
+) -> str:
     """Say whether other replays have copied the ranges that a superseded one ``left``; if not, how to copy them."""
-    known = [run for run in others if run.known]
+    # A replay with another selection may have passed over records that this one wants.
+    known = [run for run in others if run.known and (_is_alike(own, run) or not run.counts.filtered)]
     done = _index_copied(known)
     missing = [part for span in left for part in uncovered_ranges(span, done)]
     if not missing:
