@@ -343,6 +343,22 @@ async def test_a_spec_that_a_narrower_one_has_replaced_names_what_is_missing(wor
     ) in message(world)
 
 
+async def test_offsets_that_another_selection_has_filtered_may_still_be_missing(world: World) -> None:
+    rest = {"ordering": "AcceptReordering", "skipPresent": {"by": "Provenance"}}
+    world.job.apply(uid="1", select={"keys": ["a"]})
+    await world.job.reconcile(2)
+    for number in range(3):
+        world.traces.positions[TopicPartition("source", number)] = CommittedPosition(100, Counts(10, filtered=90))
+    await world.job.reconcile()
+    assert world.job.phase == "Completed"
+    await delete(world)
+    await leave_failed_replay(world, 0, 0, 0, **rest)
+    await leave_failed_replay(world, 100, 100, 100, **rest, **within(**{"from": {"offset": 50}}))
+    world.job.apply(uid="2", **FAILS, **rest)
+    await world.job.reconcile()
+    assert "records of 150 offsets may be missing: partition 0 from 0 to 50" in message(world)
+
+
 async def test_a_replay_does_not_go_on_behind_later_records_that_another_spec_has_copied_since(world: World) -> None:
     first_half = within(to={"offset": 50})
     await leave_failed_replay(world, 10, 50, 50, **first_half)
