@@ -20,6 +20,8 @@ _EXACT = "a restore has the records of its point, once and in order"
 _MOST_DISASTERS = 2
 _OFFSETS_SECONDS = 7 * 86_400
 _RECORD = "sluice-restore"
+_OWN = ("sluice-replay-ledger", "sluice-group-snapshots")
+"""Sluice's own topics that have to be empty before a restore."""
 _POLICY = "cleanup.policy"
 
 
@@ -164,7 +166,8 @@ class Disasters(Subject):
             if "or they expired" in status.get("message", ""):
                 if simulation.now - datetime.fromisoformat(status["startTime"]).timestamp() < _OFFSETS_SECONDS:
                     simulation.violate("a restore keeps its positions", f"{key}: {status}")
-                for name in [*(name for name in kafka.topics if name in NAMES or name.startswith(COPIES)), _RECORD]:
+                restored = [name for name in kafka.topics if name in (*NAMES, *_OWN) or name.startswith(COPIES)]
+                for name in [*restored, _RECORD]:
                     kafka.delete_topic(name)
                 simulation.wait(90)
 
