@@ -74,6 +74,7 @@ class SharedReplays(Subject):
     name = "replays"
 
     def prepare(self):
+        self._steered_at = -math.inf
         self.all = {}
         self.simulation.kubernetes.watch(self._note_status, {"ReplayJob"})
 
@@ -137,6 +138,8 @@ class SharedReplays(Subject):
             self.resume(name=name, then=5)
 
     def heal(self):
+        if self.simulation.now < self._steered_at + 1:  # the status doesn't show that suspension yet
+            self.simulation.wait(5)
         self.resume_all()
 
     def notice_restore(self, backup_time, with_statuses):
@@ -148,6 +151,7 @@ class SharedReplays(Subject):
         # Of a suspend and a resume that are new at once, the later one wins, and their times have whole seconds.
         simulation.wait(1)
         simulation.annotate(self.all[name].key, {f"sluice.dev/{verb}": simulation.write_date(simulation.now)})
+        self._steered_at = simulation.now
 
     def _create(self, prefix, spec, state, repeats):
         simulation, key = self.simulation, Key("ReplayJob", NAMESPACE, f"{prefix}-{len(self.all)}")
