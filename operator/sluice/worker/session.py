@@ -333,11 +333,12 @@ class Session:
         if error := self._error or self._sink.error:
             raise error
         # Waiting for the pace isn't a stall.
-        if self._rate.wait() or all(p.done or p.waits for p in self.partitions):
+        waits_for_rate = self._rate.wait() > 0
+        if waits_for_rate or all(p.done or p.waits for p in self.partitions):
             self._moved = time.monotonic()
             # A session first waits for what the former one has tried to write. If that counted as progress, a worker
             # whose writes all fail would never give up.
-            if self._has_advanced or self._rate.pause() or not self._rate.wait():
+            if not waits_for_rate or self._has_advanced or self._rate.pause():
                 self._on_progress()
         idle = time.monotonic() - self._moved
         if idle > self._limits.stall_seconds:
