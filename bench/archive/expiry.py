@@ -42,7 +42,8 @@ COMMITS: Final = {"expiry": 260_000, "expiry-minio": 26_000}
 """By part."""
 _NAMESPACE: Final = "bench"
 _CHART_VALUES: Final = Path(__file__).parents[2] / "helm" / "sluice" / "values.yaml"
-_PATIENCE_SECONDS: Final = 1800
+_PATIENCE_SECONDS: Final = 3600
+"""For each phase. The verification is the longest."""
 
 
 @dataclass
@@ -156,6 +157,7 @@ class _ExpiryRun:
             return await self._store.get(first_pack) is None
 
         async def is_deleted() -> bool:
+            await catalog.refresh_amendments()  # The last expiry may have been dated back once too often.
             return (
                 await self._store.get(commit_name(catalog.first_commit - 1)) is None
                 and await self._store.list("commits", limit=1, hidden=True) == [commit_name(catalog.first_commit)]
@@ -174,7 +176,7 @@ class _ExpiryRun:
     async def hold(self) -> None:
         """Hold a topic, whose oldest day is then locked for longer by two processes of the operator."""
         catalog, reached = self._month.repository.catalog, 0
-        await catalog.refresh()
+        await catalog.refresh(thorough=False)
         due = await catalog.commit_at(read_clock_ms() - (KEEP_DAYS - 1) * DAY_MS - HOUR_MS)
         assert due is not None
 
@@ -224,19 +226,22 @@ class _ExpiryRun:
 
     async def start_verification(self, folder: Path) -> MeasuredProgram:
         """Run the command of the Job that the operator has made, with the files of its Secret."""
+        pod: dict[str, Any] = {}
+        files: dict[str, str] = {}
 
-        async def find_job() -> Body | None:
-            jobs = await self._kube.list(
-                "batch/v1", "Job", _NAMESPACE, {"app.kubernetes.io/name": "sluice-archive-verify"}
-            )
-            return jobs[0] if jobs else None
+        async def read_job() -> bool:
+            """The operator replaces the Job and its Secret once, when the writer has started."""
+            labels = {"app.kubernetes.io/name": "sluice-archive-verify"}
+            for job in await self._kube.list("batch/v1", "Job", _NAMESPACE, labels):
+                pod.update(job["spec"]["template"]["spec"])
+                (volume,) = (one for one in pod["volumes"] if one["name"] == "task")
+                secret = await self._kube.get("v1", "Secret", _NAMESPACE, volume["secret"]["secretName"])
+                files.update((secret or {}).get("data", {}))
+            return bool(files)
 
-        await self.wait_for("Job of the verification", find_job)
-        pod = (await find_job() or {})["spec"]["template"]["spec"]
-        (volume,) = (one for one in pod["volumes"] if one["name"] == "task")
-        secret = await self._kube.get("v1", "Secret", _NAMESPACE, volume["secret"]["secretName"])
+        await self.wait_for("Job of the verification", read_job)
         (folder / "task").mkdir()
-        for name, data in (secret or {})["data"].items():
+        for name, data in files.items():
             (folder / "task" / name).write_bytes(b64decode(data))
         words = [f"{folder}{word}" if word.startswith("/") else word for word in pod["containers"][0]["command"][1:]]
         self._verification = MeasuredProgram([*SLUICE, *words], folder / "verification.log")

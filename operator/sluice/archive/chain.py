@@ -86,12 +86,12 @@ async def find_last_link(store: ObjectStore, folder: str, known: int, *, thoroug
             last += _LOOK_AHEAD[beyond.index(True)]
         elif last > known and not thorough:
             return last
-        elif await store.get_oldest(f"{folder}/{last + 1:020}") is not None:
-            last += 1
-        elif (listed := await list_next_link(store, folder, last)) is not None:
-            last = listed
         else:
-            return last
+            is_there = await store.get_oldest(f"{folder}/{last + 1:020}") is not None
+            if (listed := last + 1 if is_there else await list_next_link(store, folder, last)) is None:
+                return last
+            # If the writer has added it meanwhile, nothing was hidden. It may add another during each listing.
+            thorough, last = thorough and not await exists(last + 1), listed
 
 
 async def _fetch_last(objects: SealedObjects, name: str) -> bytes | None:

@@ -136,20 +136,29 @@ class OpenArchives:
             if (other := self._open_with_consent.get(archive.key)) and now - other.opened >= _REOPEN:
                 del self._open_with_consent[archive.key]
             opened = self._open_with_consent if named else self._open
-            known = opened.pop(archive.key, None)
-            if known is not None and (
-                (known.uid, known.damaged) != (archive.uid, named) or abs(now - known.opened) >= _REOPEN
-            ):
-                known = None
-            if known is None or known.generation != archive.generation or abs(now - known.checked) >= _REREAD_SECRETS:
-                access = await self.read_access(archive)
-                if known is None or known.access != access:
-                    repository = await self._open_again(archive, access, named)
-                    known = _OpenArchive(archive.uid, archive.generation, access, repository, now, now, named)
-                known.generation, known.checked = archive.generation, now
-            await known.repository.catalog.refresh(thorough=thorough)
-            opened[archive.key] = known
+            try:
+                known = opened[archive.key] = await self._refresh(archive, opened.get(archive.key), named, thorough)
+            except Exception:  # not when a caller stops waiting: all others would have to read everything again
+                opened.pop(archive.key, None)
+                raise
             return known.repository
+
+    async def _refresh(
+        self, archive: Archive, known: _OpenArchive | None, damaged: frozenset[str], thorough: bool
+    ) -> _OpenArchive:
+        now = self._context.clock()
+        if known is not None and (
+            (known.uid, known.damaged) != (archive.uid, damaged) or abs(now - known.opened) >= _REOPEN
+        ):
+            known = None
+        if known is None or known.generation != archive.generation or abs(now - known.checked) >= _REREAD_SECRETS:
+            access = await self.read_access(archive)
+            if known is None or known.access != access:
+                repository = await self._open_again(archive, access, damaged)
+                return _OpenArchive(archive.uid, archive.generation, access, repository, now, now, damaged)
+            known.generation, known.checked = archive.generation, now
+        await known.repository.catalog.refresh(thorough=thorough)
+        return known
 
     async def read_access(self, archive: Archive, *, for_pod: bool = False) -> ArchiveAccess:
         """Read the Archive's Secrets. A pod gets the credentials that can't delete."""

@@ -1,5 +1,7 @@
 """An Archive's passes follow its commits without listing their folder, which some stores read as a whole."""
 
+import asyncio
+
 from tests.unit.engine.archive.archives import commit, go_on
 
 
@@ -22,3 +24,35 @@ async def test_a_hidden_commit_is_found_by_the_next_pass_and_by_any_reader_at_on
         if not is_reader:
             await go_on(world, archive)
         assert repository.catalog.head.number == int(newest[-20:])
+
+
+async def test_an_archive_is_opened_although_the_writer_adds_a_commit_during_each_listing(world, archive):
+    first, bucket, listed = await commit(world), world.bucket(), []
+
+    async def write_while_listing(action, name):
+        if action == "get_oldest" and name.startswith("commits/") and len(listed) < 10:
+            listed.append(name)
+            bucket.before = None
+            await commit(world)
+            bucket.before = write_while_listing
+
+    world.context.archives.forget(archive)
+    bucket.before = write_while_listing
+    repository = await world.context.archives.open(world.resource(archive))
+    assert len(listed) == 1
+    assert repository.catalog.head.number == first.number + 1
+
+
+async def test_a_reader_that_gives_up_waiting_leaves_the_archive_open_for_others(world, archive):
+    before, waits = await world.context.archives.open(world.resource(archive)), asyncio.Event()
+
+    async def hang(*_):
+        waits.set()
+        await asyncio.Event().wait()
+
+    world.bucket().before = hang
+    reader = asyncio.create_task(world.context.archives.open(world.resource(archive)))
+    await waits.wait()
+    reader.cancel()
+    world.bucket().before = None
+    assert await world.context.archives.open(world.resource(archive)) is before
