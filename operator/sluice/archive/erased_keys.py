@@ -69,9 +69,10 @@ def find_erased_end(place: PartitionId, erased: Iterable[ErasedKey]) -> int:
 def erase_key(erasure: str, key: bytes, ends: Mapping[PartitionId, int]) -> ErasedKey:
     """The amendment that hides the records of ``key`` below ``ends``.
 
-    Erasures in the same topics share their salt, so that readers hash each record once.
+    Erasures in the same topics share their salt, so that readers hash each record once. A topic with only ends of 0
+    doesn't count: Erasures name those that have just expired, which differ from night to night.
     """
-    salt = hashlib.sha256(" ".join(sorted({place.topic_id for place in ends})).encode()).digest()
+    salt = hashlib.sha256(" ".join(sorted({place.topic_id for place, end in ends.items() if end})).encode()).digest()
     return ErasedKey(erasure, salt, hmac.digest(salt, key, "sha256"), ends)
 
 

@@ -12,7 +12,7 @@ import json
 import math
 import re
 import secrets
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -194,6 +194,10 @@ class Keyrings:
 
         await self._change(INDEX, complete)
 
+    async def read_root(self) -> str:
+        """The root key of the index, which a rotation moves first: a fingerprint, or ``transit``."""
+        return (await self._read_index()).wrapped.root
+
     async def list_roots(self) -> set[str]:
         """The root keys that the present keyrings need: fingerprints, or ``transit``. It opens each of them."""
         folders = INDEX, *sorted((await self._read_index()).months)
@@ -257,11 +261,16 @@ class Keyrings:
         return {month: keys for month, keys in sorted(_group_by_month(key_ids).items()) if month in stored}
 
     async def _delete_below(self, folder: str, below: float) -> int | None:
-        ends = []
-        for number in await self._list_numbers(folder):
+        """Delete a folder's keyrings below this number, and return the end of the last lock of those that stay.
+
+        Nightly Erasures leave thousands of locked ones. Each is locked for at least as long as the one before, so
+        those between two locked ones aren't tried.
+        """
+        numbers, ends = deque(number for number in await self._list_numbers(folder) if number < below), []
+        for take_next in (numbers.popleft, numbers.pop):
             try:
-                if number < below:
-                    await self._store.delete(_name(folder, number))
+                while numbers:
+                    await self._store.delete(_name(folder, take_next()))
             except ObjectLockedError as error:
                 ends.append(error.until_ms)
         return max(ends, default=None)
@@ -293,6 +302,8 @@ class Keyrings:
             stale = version is not None and (ring.wrapped.root != self.root_key.name or ring.wrapped.version < version)
             if changed == ring and not stale:
                 return ring
+            if version is None and ring.wrapped.root != self.root_key.name:
+                await self._refuse_former_root_key()
             data_key = secrets.token_bytes(32)
             least = max(version or 0, ring.wrapped.version, index.wrapped.version)
             wrapped = await self.root_key.wrap(self._archive_id, data_key, least)
@@ -310,13 +321,21 @@ class Keyrings:
             "Check that only one Archive writes there, and that the store lists new objects at once"
         )
 
+    async def _refuse_former_root_key(self) -> None:
+        """A Job from before a rotation must not bring a keyring back under a key that the user is about to remove."""
+        if (root := (await self._read(INDEX)).wrapped.root) not in ("", self.root_key.name):
+            raise ArchiveKeyError(
+                f"the archive's root key is {root} now, so no keyring is written under {self.root_key.name}. Check that"
+                " all Archives of this bucket have the same encryption.confirmedCopy"
+            )
+
     def _compute_lock_end(self, ring: Keyring) -> int:
         """A day after the lock of the last pack that may be written with a keyring's keys."""
         last_use = max(_find_last_use(ring), (self._clock() // DAY_MS + 1) * DAY_MS)
         return self._store.lock.compute_end(last_use + DAY_MS) if self._store.lock else 0
 
-    async def _list_numbers(self, folder: str) -> list[int]:
-        names = await self._store.list(f"keys/{folder}", hidden=True)
+    async def _list_numbers(self, folder: str, first: int = 0) -> list[int]:
+        names = await self._store.list(f"keys/{folder}", after=_name(folder, first - 1) if first else None, hidden=True)
         return [int(name[-10:]) for name in names if re.fullmatch(rf"keys/{folder}/\d{{10}}", name)]
 
     async def _read_index(self) -> Keyring:
@@ -328,7 +347,7 @@ class Keyrings:
     async def _read(self, folder: str) -> Keyring:
         """The highest keyring of a folder, or an empty one with the number 0."""
         ring, highest = self._cache.get(folder, (0, Keyring()))[1], self._highest.get(folder, 0)
-        while (number := max(await self._list_numbers(folder), default=0)) > ring.number:
+        while (number := max(await self._list_numbers(folder, highest), default=0)) > ring.number:
             try:
                 ring = await self._open(folder, number)
                 break

@@ -155,6 +155,24 @@ async def test_with_a_secret_a_key_is_destroyed_when_the_last_keyring_with_it_is
     assert (await archive.store.list("keys/2027-01"))[0] == "keys/2027-01/0000000002"
 
 
+async def test_locked_keyrings_of_many_nights_cost_no_more_requests_than_those_of_two() -> None:
+    archive, key = await ArchiveWithKeys(lock=LOCK).begin(), GONE
+    keyrings, bucket = archive.open(), archive.bucket
+    for _ in range(110):
+        archive.now += DAY_MS
+        old, key = key, (await keyrings.replace([key]))[key]
+        await keyrings.drop([old])
+    await keyrings.delete_former()
+    *locks, _ = [(await archive.store.locked_until(name) or 0) for name in await archive.store.list("keys/2027-01")]
+    assert (len(locks) > 200, min(locks) > archive.now) == (True, True)
+    bucket.requests.clear()
+    assert await keyrings.delete_former() == await keyrings.destroy_former([old]) == max(locks)
+    assert len(bucket.requests) < 20
+    bucket.listings.clear()
+    await keyrings.list_keys()
+    assert [names for *_, names in bucket.listings] == [1, 1]
+
+
 async def test_keyrings_stay_locked_as_long_as_what_they_open() -> None:
     archive = await ArchiveWithKeys(lock=LOCK).begin()
     store, keyrings = archive.store, archive.open()

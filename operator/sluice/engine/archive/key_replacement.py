@@ -51,7 +51,11 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
 
     async def run(self, scan: ArchiveScan, /) -> Reports:
         """The condition ``ErasuresComplete``, once the archive has an erased key."""
-        if not scan.repository.catalog.amendments.erased:
+        erased, known = scan.repository.catalog.amendments.erased, scan.archive.status.erasures
+        if known is not None and known.due > len(erased):
+            # The bucket has lost amendments. The next erased key gets a number that must not count as done.
+            await scan.store({"erasures": None})
+        if not erased:
             return {}
         try:
             await self._advance(scan)
@@ -259,7 +263,9 @@ async def _run_job(scan: ArchiveScan, task: str, arguments: Mapping[str, Any]) -
     if scan.archive.status.rewriting not in (None, task):
         return None
     await scan.store({"rewriting": task})
-    state = await run_maintenance(scan.context, scan.archive, task, arguments)
+    # The Job has a copy of the root key, which is of no use after a rotation. Other arguments replace the Job.
+    root_key = {"rootKey": scan.archive.spec.encryption.confirmed_copy}
+    state = await run_maintenance(scan.context, scan.archive, task, {**arguments, **root_key})
     if state.error is not None:
         scan.context.events.publish(scan.archive, "Warning", Reason.WORKER_FAILED, state.error, action="Archive")
         raise _RewriteFailedError(f"the Job has failed, and Sluice tries again each hour: {state.error}")

@@ -10,11 +10,12 @@ from collections.abc import Collection, Mapping
 from datetime import datetime
 
 from sluice.api.archive import TransitKeyVersion
+from sluice.archive.errors import ArchiveKeyError, KeyManagerUnreachableError
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.archive.key_destruction import plan_versions
 from sluice.plan.archive.key_replacement import find_erasure_deadline
-from sluice.plan.times import format_ms
+from sluice.plan.times import format_ms, format_time
 
 
 async def measure_rotation(scan: ArchiveScan) -> None:
@@ -47,11 +48,15 @@ async def destroy_dropped_keys(scan: ArchiveScan) -> None:
     needed = plan_versions(in_use, destruction, erasure)
     now_ms = scan.context.archives.read_clock_ms()
     is_due = destruction.start_ms is not None and (now_ms >= destruction.start_ms or in_use > destruction.version)
-    if not is_due and max(needed, default=0) <= _find_announced(scan, in_use):
+    if not needed:
         return
-    newest = await keyrings.root_key.read_newest_version(archive_id)
-    if (told := scan.archive.status.transit_key) is not None and told.version > newest:
-        await scan.store({"transitKey": None})  # Vault was restored from a backup without that version
+    try:
+        newest = await keyrings.root_key.read_newest_version(archive_id)
+    except KeyManagerUnreachableError:
+        if is_due or max(needed) > _find_announced(scan, in_use):
+            raise
+        return  # Nothing has to be done now. A longer outage is reported when the archive is opened again.
+    await _notice_restored_vault(scan, in_use, newest)
     for version, start_ms in sorted(needed.items()):
         while newest < version:
             newest = await keyrings.root_key.rotate(archive_id)
@@ -85,6 +90,24 @@ async def rotate_on_request(scan: ArchiveScan, request: str, who: str | None) ->
         await _announce(scan, version, message, request, {"by": who} if who else {})
     await (_destroy_versions(scan, version) if destruction.version else keyrings.rewrap(version))
     return version
+
+
+async def _notice_restored_vault(scan: ArchiveScan, in_use: int, newest: int) -> None:
+    """Forget a version that Vault has lost in a restore from a backup, so that it is added before the next backup."""
+    if newest < in_use:
+        raise ArchiveKeyError(
+            f"the key manager lacks version {in_use} of the root key. Name its active server, or restore a later backup"
+            " of it"
+        )
+    if (told := scan.archive.status.transit_key) is not None and told.version > newest:
+        archive_id, added = scan.repository.identity.archive_id, format_time(told.added_at)
+        message = (
+            f"Vault has lost version {told.version} of the transit key from {added}, so Sluice adds it again. Back up"
+            " Vault: earlier backups have another key under that number, or none"
+        )
+        facts = {"message": message, "archiveId": archive_id, "version": told.version}
+        await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, facts, f"{archive_id}/{told.version}/{added}"))
+        await scan.store({"transitKey": None})
 
 
 def _find_announced(scan: ArchiveScan, in_use: int) -> int:

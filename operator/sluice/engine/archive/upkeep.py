@@ -14,6 +14,9 @@ async def rotate_root_key(scan: ArchiveScan) -> None:
     """Step: bring all keyrings under a newly confirmed key, or under a new version of Vault's. No pack changes."""
     keyrings, archive = scan.repository.keyrings, scan.archive
     root, before = keyrings.root_key.name, archive.status.root_key
+    if before == root != await keyrings.read_root():  # Kubernetes or the bucket was restored from before a rotation
+        before = None
+        await scan.store({"rootKey": None})
     request = archive.annotations.get(ROTATE_ANNOTATION) if archive.spec.encryption.vault else None
     is_requested = bool(request) and request != archive.status.rotated
     if before == root and not is_requested:
@@ -28,6 +31,7 @@ async def rotate_root_key(scan: ArchiveScan) -> None:
         detail = {"message": message, "archiveId": archive.status.archive_id}
         await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, detail, f"{archive.generation}/{request}"))
         scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
+    await scan.context.events.flush()  # once the status is stored, no later operator repeats the Event
     await scan.store({"rootKey": root, "rotated": request or archive.status.rotated})
 
 

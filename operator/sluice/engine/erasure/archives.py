@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 
 _ALL_OFFSETS: Final = 2**53 - 1
 _HELD: Final = "keeps the topic's records"
+_LOCKED: Final = "by then the lock of the former keyrings has ended"
 _WORKERS_SECONDS: Final = 2.0
 _DELETION_DELAY: Final = timedelta(hours=2)
 """From the end of a lock until an Erasure has seen it, and deleted the keyring."""
@@ -186,13 +187,15 @@ class ErasureArchives:
                 date = max(filter(None, (one.unreadable_from, read_time(destruction.due_ms))))
                 late = "it hasn't destroyed their keys in time. See its condition Ready"
                 return tell(date) if now <= date else tell(None, late)
+            if one.note == _LOCKED and one.unreadable_from and now < one.unreadable_from - _DELETION_DELAY:
+                return one  # Erasures wait for as long as keep, so hundreds would try to delete each hour
             try:
                 until = await repository.keyrings.destroy_former(_list_former_keys(amendments, numbers[-1]))
             except BucketRefusedError:
                 return tell(None, "Sluice may not delete former keyrings. Set the Archive's storage.operatorSecretName")
             if until is None:
                 return tell(now, destroyed=True)
-            return tell(read_time(until) + _DELETION_DELAY, "by then the lock of the former keyrings has ended")
+            return tell(read_time(until) + _DELETION_DELAY, _LOCKED)
         if hold := (await read_archived_holds(self.context, self.cluster, admin)).get(self.erasure.spec.topic):
             return tell(None, f"{hold} {_HELD}")
         if one.note and one.note.endswith(_HELD):
@@ -288,7 +291,7 @@ async def _find_expired_topics(repository: ArchiveRepository) -> list[str]:
     if (first := catalog.amendments.expiry.first_commit) == 1:
         return []
     last_day = format_key_day((await catalog.read_commit(first)).time_ms)
-    with_keys = {key.topic_id for key in await repository.keyrings.list_keys() if key.day <= last_day}
+    with_keys = {key.topic_id for key in await repository.keyrings.list_keys(last_day=last_day)}
     return sorted(with_keys - {topic.topic_id for topic in await catalog.topics()})
 
 

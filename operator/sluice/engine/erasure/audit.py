@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from datetime import datetime
 from typing import Any
 
 from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
@@ -59,13 +58,6 @@ async def audit_erasure_result(
     plan_hash = status.plan.hash if status.plan else ""
     entry = AuditEntry(AuditFact.ERASURE_CERTIFICATE, detail, " ".join(version), plan_hash=plan_hash)
     await context.audit.write(erasure, cluster, admin, [entry], "the erasure's result waits for its certificate")
-
-
-async def has_later_certificate(context: Context, admin: KafkaAdmin, erasure: Erasure, result: ErasureResult) -> bool:
-    """Whether the audit log has a certificate of this Erasure that was written after ``result``."""
-    entries = await context.audit.read(admin, [AuditFact.ERASURE_CERTIFICATE])
-    times = (entry["result"]["at"] for entry in entries if entry["uid"] == erasure.uid)
-    return any(result.at < datetime.fromisoformat(at) <= context.clock() for at in times)
 
 
 def _common_detail(erasure: Erasure) -> dict[str, Any]:

@@ -17,7 +17,8 @@ from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure, Key, cluster_key, clusters_of, key_of, ready_condition
 from sluice.engine.erasure import compaction_settings
 from sluice.engine.erasure.archives import ErasureArchives
-from sluice.engine.erasure.audit import audit_erasure_result, has_later_certificate
+from sluice.engine.erasure.audit import audit_erasure_result
+from sluice.engine.erasure.certificate_times import CertificateTimes
 from sluice.engine.erasure.copies import find_copies, has_new_copies
 from sluice.engine.erasure.key import delete_key, read_key
 from sluice.engine.erasure.observation import observe_erasure
@@ -62,6 +63,7 @@ class ErasureReconciler:
         self._context = context
         self._progress: dict[Key, ErasureProgress] = {}
         """Each Erasure's UID and unfinished searches."""
+        self._certificates = CertificateTimes(context)
         context.index.subscribe(self._on_index_change)
 
     def lane(self, key: Key) -> str:
@@ -82,14 +84,16 @@ class ErasureReconciler:
         erasure: Erasure | None = get_readable(self._context, key)
         if erasure is not None and not erasure.deleting:
             try:
-                return await ErasureLifecycle(self._context, erasure, self._progress, seconds).advance()
+                return await ErasureLifecycle(
+                    self._context, erasure, self._progress, self._certificates, seconds
+                ).advance()
             except ClusterNotFoundError as error:
                 if not erasure.status.former_settings:
                     raise
                 raise error.with_message(describe_waiting_erasure(erasure)) from error
         self._progress.pop(key, None)
         if erasure is not None and finalizer_of(self.kind) in erasure.finalizers:
-            await ErasureLifecycle(self._context, erasure, self._progress, seconds).finalize()
+            await ErasureLifecycle(self._context, erasure, self._progress, self._certificates, seconds).finalize()
         return Outcome()
 
     def _on_index_change(self, key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
@@ -115,6 +119,7 @@ class ErasureLifecycle:
     context: Context
     erasure: Erasure
     progress: dict[Key, ErasureProgress]
+    certificates: CertificateTimes
     seconds: float
     result: ErasureResult = field(init=False)
 
@@ -220,7 +225,7 @@ class ErasureLifecycle:
         moved = target.explain_other_kafka(plan)
         expiring = result.phase is ErasurePhase.EXPIRING and topic is not None and moved is None
         hidden = expiry.explain_remaining_files(result, target, now) if expiring and not readable else None
-        if expiring and (readable or hidden) and await self._correct_result(plan, target, admin, now):
+        if expiring and (readable or hidden) and await self._correct_result(plan, target, cluster, admin, now):
             return KEEP_READING
         why = moved or (expiry.explain_expiry_delay(result, target, now) if readable else hidden)
         if readable or why is not None:
@@ -239,7 +244,9 @@ class ErasureLifecycle:
     async def _report_result(self, delay: str | None = None) -> None:
         self.erasure = await report_erasure_result(self.context, self.erasure, self.result, delay)
 
-    async def _correct_result(self, plan: ErasurePlan, target: ErasureTarget, admin: KafkaAdmin, now: datetime) -> bool:
+    async def _correct_result(
+        self, plan: ErasurePlan, target: ErasureTarget, cluster: Cluster, admin: KafkaAdmin, now: datetime
+    ) -> bool:
         """Replace a result whose date or copies are no longer true; return whether it was replaced.
 
         The phase is cleared until the correction has its certificate in the audit log, as for any result.
@@ -250,12 +257,9 @@ class ErasureLifecycle:
             result = results.with_expiry(name, plan, result, target, later, now)
         elif expiry.is_erasure_overdue(result, now) and not expiry.is_erasure_overdue(result, result.at):
             result = results.overdue_result(name, plan, result, now)
-        elif not (progress := self.progress[erasure.key]).is_certified:
+        elif await self.certificates.has_later(cluster, admin, erasure, result):
             # After a restore of Kubernetes, the last certificate may have a date that this status doesn't know.
-            if await has_later_certificate(self.context, admin, erasure, result):
-                result = result.model_copy(update={"at": now})
-            else:
-                progress.is_certified = True
+            result = result.model_copy(update={"at": now})
         if has_new_copies(self.context, erasure):
             copies = merge_copies(copies, await find_copies(self.context, erasure, plan.topic_id, None))
         if (result, copies) == (erasure.status.result, erasure.status.copies):
@@ -274,6 +278,7 @@ class ErasureLifecycle:
                 self.context.enqueue(key_of(body))  # its changes may have waited for the erasure
         may_write = allows_namespace(cluster, erasure.namespace) and not is_read_only(cluster)
         if may_write or erasure.status.compaction is not None or list_hidden(erasure.status):
+            self.certificates.note(cluster, erasure, result)
             try:
                 await audit_erasure_result(self.context, cluster, admin, self.erasure, result)
             except KafkaRefusedError as error:

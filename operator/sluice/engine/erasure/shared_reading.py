@@ -43,8 +43,6 @@ class ErasureProgress:
     searches: dict[SearchPurpose, dict[ReplicaSpan, KeySearch]] = field(default_factory=dict)
     leads: SearchPurpose | None = None
     read_at: float = 0.0
-    is_certified: bool = False
-    """Whether this operator has seen that the result is that of the last certificate in the audit log."""
 
 
 @dataclass(frozen=True)

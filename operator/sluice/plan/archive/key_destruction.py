@@ -69,8 +69,9 @@ def plan_versions(in_use: int, destruction: KeyDestruction, erasure: tuple[datet
     needed = {} if destruction.start_ms is None else {destruction.version + 1: destruction.start_ms}
     if erasure is not None:
         rewrite, due_ms = erasure
-        # The Job's keys are destroyed together with the waiting ones, unless those go before it has run.
-        is_separate = destruction.start_ms is not None and destruction.start_ms < _to_ms(rewrite)
+        # The Job's keys are destroyed together with the waiting ones, unless those may go before it has ended.
+        job_end_ms = max(_to_ms(rewrite), due_ms - 2 * MARGIN_MS)
+        is_separate = destruction.start_ms is not None and destruction.start_ms < job_end_ms
         version = max(needed, default=in_use + 1) + is_separate
         needed[version] = min(due_ms - MARGIN_MS, needed.get(version, due_ms))
     return needed

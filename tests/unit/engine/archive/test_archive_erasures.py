@@ -133,7 +133,9 @@ async def test_with_a_secret_the_certificate_names_the_end_of_the_lock_and_is_tr
     assert date == world.status(key)["result"]["goneBy"] <= first
     assert await list_open(world) == [True]
     world.now = datetime.fromisoformat(date) - timedelta(hours=3)
+    world.bucket().requests.clear()
     assert not (await follow(world, key))["destroyed"]
+    assert "delete" not in dict(world.bucket().requests)
     world.now += timedelta(hours=2)
     await follow(world, key)
     assert await list_open(world) == [False]
@@ -405,6 +407,26 @@ async def test_a_bucket_from_a_copy_that_lacks_the_erasure_is_not_certified():
     await follow(world, key)
     assert world.condition(key, "Stalled") == ("True", "Expiring")
     assert "isn't known to hide the key" in list_certificates(world)[-1]["message"]
+
+
+async def test_a_key_that_is_erased_again_after_the_bucket_lost_its_amendment_waits_for_a_job_of_its_own():
+    world = await make_world(in_kafka=False)
+    before = dict(world.bucket().objects)
+    await erase(world)
+    await finish_day(world)
+    for name in [name for name in world.bucket().objects if not name.startswith("commits/")]:
+        world.bucket().lose(name)
+    world.bucket().objects.update(before)
+    world.restart()
+    await world.settle(ARCHIVE)
+    key = await erase(world, name="again")
+    assert not (await follow(world, key)).get("destroyed")
+    assert await list_open(world) == [True]
+
+
+def test_readers_hash_a_record_once_whichever_topics_had_just_expired_at_each_erasure():
+    own = {PartitionId("orders", 0): 7}
+    assert len({erase_key("e", KEY, {PartitionId(expired, 0): 0, **own}).salt for expired in "ab"}) == 1
 
 
 async def test_an_archive_that_takes_up_the_topic_after_the_search_is_in_the_last_certificate():

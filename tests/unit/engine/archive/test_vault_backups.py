@@ -125,8 +125,28 @@ async def test_a_version_that_a_restored_vault_lacks_is_added_and_told_again():
     for hours in (1, 1, 13):
         await go_on(world, hours=hours)
     world.vault.versions.update(backup.versions)
+    await go_on(world, minutes=1)
+    backup = back_up(world)
     await go_on(world, hours=20)
-    assert (await can_open(world, chunk), len(world.find_events("RootKeyRotated"))) == (False, 2)
+    assert (await can_open(world, chunk), await opens_archive(world, backup)) == (False, True)
+    assert (len(world.find_events("RootKeyRotated")), list_audited(world)) == (2, [2, 2])
+
+
+async def test_last_midnights_backup_has_the_version_for_a_job_that_outlasts_another_destruction():
+    world = await start_archive(**VAULT)
+    orders = world.writer.add_topic("orders")
+    await archive_records(world, orders)
+    world.merge(ARCHIVE, {"metadata": {"annotations": {"sluice.dev/replace-keys": "topic orders"}}})
+    for hours in (0, 13, 11):  # the leaked key is replaced at one o'clock, and destroyed a day later
+        await go_on(world, hours=hours)
+    (chunk,) = await archive_records(world, orders)
+    await world.writer.erase(orders, b"ann")
+    for hours in (0, 12):
+        await go_on(world, hours=hours)
+    backup = back_up(world)
+    for hours in (2, 21):
+        await go_on(world, hours=hours)
+    assert (await can_open(world, chunk), await opens_archive(world, backup)) == (False, True)
 
 
 @pytest.mark.parametrize("cause", ["erasure", "request"])
@@ -180,7 +200,7 @@ async def test_an_at_most_destroys_a_key_in_a_locked_pack_by_its_date_also_after
     assert list_versions(world) == [2]
 
 
-def test_an_erasure_shares_the_version_of_a_destruction_that_begins_after_its_job():
+def test_an_erasure_shares_the_version_of_a_destruction_that_begins_long_after_its_job():
     rewrite = World(ArchiveReconciler).now.replace(microsecond=0)
     at, hour = int(rewrite.timestamp()) * 1000, 3_600_000
     erasure = rewrite, at + 24 * hour

@@ -72,7 +72,8 @@ async def test_the_date_follows_settings_that_keep_more(world, change, later):
     assert await read_settled_dates(world, key) == [FIRST, *later]
 
 
-async def test_a_result_that_a_backup_brings_back_is_certified_again_if_a_later_date_is_wrong_now(world):
+@pytest.mark.parametrize("restarts", [True, False])
+async def test_a_result_that_a_backup_brings_back_is_certified_again_if_a_later_date_is_wrong_now(world, restarts):
     key = put_erasure(world)
     await world.settle(key)
     world.kafka.set_config(TOPIC, {"retention.ms": "-1"})
@@ -85,7 +86,8 @@ async def test_a_result_that_a_backup_brings_back_is_certified_again_if_a_later_
     world.now += timedelta(hours=1)
     world.kafka.set_config(TOPIC, {"retention.ms": "-1"})
     world.store({**world.get(key), "status": backup})
-    world.restart()
+    if restarts:
+        world.restart()
     assert await read_settled_dates(world, key) == [FIRST, None, date, None]
 
 
@@ -111,3 +113,18 @@ async def test_dead_letter_topics_of_groups_are_copies_also_if_they_come_later_o
     await read_settled_dates(world, key)
     listed = [sorted(copy["where"] for copy in one["copies"]) for one in list_certificates(world)]
     assert listed == [["topic customers-dlq"], ["topic customers-dlq", "topic mail-dlq"]]
+
+
+async def test_all_expiring_erasures_share_one_reading_of_the_audit_log(world, monkeypatch):
+    keys = [put_erasure(world, f"request-{number}") for number in range(3)]
+    for key in keys:
+        await read_settled_dates(world, key)
+    world.restart()
+    read, readings = world.context.audit.read, []
+    monkeypatch.setattr(world.context.audit, "read", lambda *arguments: readings.append(1) or read(*arguments))
+    for days in (3, 4):
+        world.now += timedelta(hours=1)
+        world.kafka.set_config(TOPIC, {"retention.ms": str(days * DAY)})
+        for key in keys:
+            await read_settled_dates(world, key)
+    assert (len(list_certificates(world)), len(readings)) == (9, 1)
