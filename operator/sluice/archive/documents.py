@@ -91,8 +91,7 @@ def decode_chunks(document: Document, rows: object, wanted: Container[str] | Non
         )
         for index, (name, version, size, salt) in enumerate(document["packs"])
     }
-    if wanted is not None:
-        others = {index for index, key in keys.items() if key.topic_id not in wanted}
+    if wanted is not None and (others := {index for index, key in keys.items() if key.topic_id not in wanted}):
         rows = [row for row in require_type(list, rows) if row[0] not in others]
     chunks = []
     for k, p, first, end, records, low, high, epoch, pack, at, size, base in number_rows(rows):

@@ -11,6 +11,11 @@ _OFFSETS: Final = struct.Struct(">qi11xi")
 """A batch's base offset, length and last offset delta."""
 
 
+def is_one_batch(data: bytearray, first: int, end: int) -> bool:
+    """Whether ``data`` is a single batch with exactly the offsets ``[first, end)``."""
+    return bool(data) and _OFFSETS.unpack_from(data) == (first, len(data) - FRAME_BYTES, end - first - 1)
+
+
 def find_batches(data: bytes | bytearray | memoryview, offset: int, end: int, size: int) -> tuple[int, int, int | None]:
     """The bounds in ``data`` of about ``size`` bytes of the batches with offsets ``[offset, end)``.
 

@@ -26,6 +26,7 @@ and epoch, base sequence, record count."""
 HEADER_BYTES: Final = HEADER.size
 FRAME: Final = struct.Struct(">qi")
 FRAME_BYTES: Final = FRAME.size
+_PLACE: Final = struct.Struct(">qii")
 MAGIC_AT: Final = 16
 CRC_AT: Final = 17
 _CRC: Final = struct.Struct(">I")
@@ -187,7 +188,9 @@ def max_timestamp(view: memoryview) -> int:
     return int(timestamp)
 
 
-def assemble_batch(payload: bytes, codec: int, records: int, base_timestamp: int, max_timestamp: int) -> memoryview:
+def assemble_batch(
+    payload: bytes | memoryview, codec: int, records: int, base_timestamp: int, max_timestamp: int
+) -> memoryview:
     """Build a batch without a producer id around ``payload``: the records, compressed with ``codec``."""
     data = bytearray(HEADER_BYTES + len(payload))
     length, attributes, last_delta = len(data) - FRAME_BYTES, codec & CODEC_MASK, records - 1
@@ -198,6 +201,11 @@ def assemble_batch(payload: bytes, codec: int, records: int, base_timestamp: int
     view = memoryview(data)
     _CRC.pack_into(view, CRC_AT, crc32c(view[ATTRIBUTES_AT:]))
     return view
+
+
+def place_batch(view: memoryview, offset: int, leader_epoch: int) -> None:
+    """Set a batch's base offset and leader epoch, as a broker does. The CRC covers neither."""
+    _PLACE.pack_into(view, 0, offset, len(view) - FRAME_BYTES, leader_epoch)
 
 
 def make_empty_batch(offset: int, leader_epoch: int) -> bytearray:

@@ -124,7 +124,7 @@ def index_records(data: bytes, batches: Ints) -> Ints:
 
 def pack_records(attributes: Ints, times: Ints, parts: Sequence[ByteRanges]) -> memoryview:
     """Encode records from their attributes, their timestamp deltas (``times``) and their ranges in ``parts``."""
-    addresses, sizes = np.stack([part.addresses for part in parts]), np.stack([part.sizes for part in parts])
+    addresses, sizes = np.array([part.addresses for part in parts]), np.array([part.sizes for part in parts])
     out = np.empty(int(sizes.sum()) + _MOST_HEAD_BYTES * len(times), np.uint8)
     written = _CODEC.pack(len(times), attributes, times, len(parts), addresses, sizes, out)
     return out.data[:written]

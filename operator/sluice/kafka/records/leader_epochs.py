@@ -92,6 +92,6 @@ class LeaderEpochs:
         return LostOffset(max(0, min(there.offset, position - 1, *later)), exact)
 
 
-def epoch_of(batch: bytes | memoryview) -> int:
+def epoch_of(batch: bytes | bytearray | memoryview) -> int:
     """The epoch of the leader that wrote a batch, as its header has it."""
     return int.from_bytes(batch[FRAME_BYTES:MAGIC_AT], "big", signed=True)

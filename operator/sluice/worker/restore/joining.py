@@ -10,12 +10,16 @@ from sluice.archive.erased_keys import cut_batches, remove_erased
 from sluice.kafka.records.batch import FRAME, make_empty_batch
 from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.commits import Chunk, PartitionId
-from sluice.worker.chunk_batches import find_batches
+from sluice.worker.chunk_batches import find_batches, is_one_batch
 
 JOIN_BYTES: Final = 32 * 1024 * 1024
 """Bytes of all partitions that are gathered before they are passed on."""
 _LARGE_BYTES: Final = 256 * 1024
 """Joining more than this saves less than the copy costs."""
+_SMALL_BYTES: Final = 16 * 1024
+"""Chunks below this size are merged into one batch."""
+_FLUSH_BYTES: Final = 512 * 1024
+"""Bytes that are merged at once. They stay in the processor's cache, and other tasks don't wait long."""
 _PART_BYTES: Final = 64
 """Memory for a chunk besides its bytes."""
 
@@ -40,6 +44,11 @@ class _Gathered:
     size: int = 0
     reaches_end: bool = False
     parts: list[bytearray] = field(default_factory=list)
+    merged: memoryview | None = None
+
+    @property
+    def has_small_batches(self) -> bool:
+        return len(self.parts) > 1 and self.size < len(self.parts) * _SMALL_BYTES
 
 
 class ChunkJoiner:
@@ -57,14 +66,18 @@ class ChunkJoiner:
             CorruptBatchError: a batch can't be read.
         """
         place, end, size = chunk.place, chunk.end, len(data)
-        begin, stop, following = find_batches(data, start, end, size)
-        if stop - begin < size:
-            data = data[begin:stop]
-        if following is not None and following > end:  # another chunk counts from there on
-            data = cut_batches(memoryview(data), end)
-        # A batch that begins earlier has records that came already, and only the first of a read may have such.
-        if size >= _LARGE_BYTES or (data and FRAME.unpack_from(data)[0] < start):
+        following: int | None = end
+        if size >= _LARGE_BYTES:
             self.flush(place)
+        if not is_one_batch(data, start, end):
+            begin, stop, following = find_batches(data, start, end, size)
+            if stop - begin < size:
+                data = data[begin:stop]
+            if following is not None and following > end:  # another chunk counts from there on
+                data = cut_batches(memoryview(data), end)
+            # A batch that begins earlier has records that came already, and only the first of a read may have such.
+            if data and FRAME.unpack_from(data)[0] < start:
+                self.flush(place)
         if (gathered := self._gathered.get(place)) is None:
             gathered = self._gathered[place] = _Gathered(start)
         gathered.end, gathered.epoch, gathered.reaches_end = end, chunk.epoch, following is not None
@@ -75,12 +88,33 @@ class ChunkJoiner:
             if gathered.size >= _LARGE_BYTES:
                 self.flush(place)
 
-    def flush(self, place: PartitionId) -> None:
-        """Pass on what a partition has gathered. Raises as `add`."""
-        if (gathered := self._gathered.pop(place, None)) is None:
-            return
-        self.size -= gathered.size
-        parts, first, end = gathered.parts, gathered.first, gathered.end
+    def flush(self, *places: PartitionId) -> None:
+        """Pass on what these partitions have gathered. Raises as `add`."""
+        taken = {place: self._gathered.pop(place) for place in places if place in self._gathered}
+        if small := [gathered for gathered in taken.values() if gathered.has_small_batches]:
+            from sluice.worker.restore.merging import merge_batches  # with numpy, which large batches do without
+
+            for index, batch in merge_batches([gathered.parts for gathered in small]).items():
+                small[index].merged = batch
+        for place, gathered in taken.items():
+            self.size -= gathered.size
+            self._deliver(self._join(place, gathered))
+
+    def divide_places(self) -> list[list[PartitionId]]:
+        """The partitions that have gathered anything, in groups of a good size for `flush`."""
+        groups: list[list[PartitionId]] = []
+        size = _FLUSH_BYTES
+        for place, gathered in self._gathered.items():
+            if size >= _FLUSH_BYTES:
+                groups.append([])
+                size = 0
+            groups[-1].append(place)
+            size += gathered.size
+        return groups
+
+    def _join(self, place: PartitionId, gathered: _Gathered) -> JoinedBatches:
+        first, end = gathered.first, gathered.end
+        parts: list[bytearray | memoryview] = [*gathered.parts] if gathered.merged is None else [gathered.merged]
         if not gathered.reaches_end:  # markers and removed records take offsets, too
             parts.append(make_empty_batch(end - 1, gathered.epoch))
         data = memoryview(parts[0] if len(parts) == 1 else bytearray().join(parts))
@@ -88,8 +122,4 @@ class ChunkJoiner:
             data = without_erased
             if find_batches(data, first, end, len(data))[2] is None:
                 data = memoryview(bytearray(data) + make_empty_batch(end - 1, gathered.epoch))
-        self._deliver(JoinedBatches(place, first, end, data))
-
-    def list_places(self) -> list[PartitionId]:
-        """The partitions that have gathered anything."""
-        return list(self._gathered)
+        return JoinedBatches(place, first, end, data)

@@ -330,8 +330,8 @@ class RestoreSource:
 async def _flush_all(joiner: ChunkJoiner) -> None:
     """Pass on all that is gathered. Scans and erased keys take time, so other tasks get their turns in between."""
     turn_ends = time.monotonic() + _OTHERS_SECONDS
-    for place in joiner.list_places():
-        joiner.flush(place)
+    for places in joiner.divide_places():
+        joiner.flush(*places)
         if time.monotonic() > turn_ends:
             await asyncio.sleep(0)
             turn_ends = time.monotonic() + _OTHERS_SECONDS

@@ -1,0 +1,65 @@
+"""Merges the small batches of many partitions at once, into one batch for each.
+
+A session merges small batches too, but for one partition at a time. With a thousand quiet partitions, the fixed cost of
+its calls to numpy is several times that of the records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import chain
+
+import numpy as np
+
+from sluice.kafka.records.batch import CODEC_MASK, CONTROL, HEADER_BYTES, LOG_APPEND_TIME, assemble_batch, place_batch
+from sluice.kafka.records.codec import ByteRanges, index_batches, pack_records
+from sluice.kafka.records.columns import BatchColumns, scan_columns
+from sluice.kafka.records.compression import NONE
+from sluice.kafka.records.leader_epochs import epoch_of
+
+
+def merge_batches(partitions: Sequence[Sequence[bytearray]]) -> dict[int, memoryview]:
+    """By index in ``partitions``, one batch with all records of these chunks, at their former offsets.
+
+    It leaves out partitions with a compressed batch, or with an offset that has no record. No chunk may be empty.
+
+    Raises:
+        CorruptBatchError: a batch can't be read.
+    """
+    data = memoryview(b"".join(chain.from_iterable(partitions)))
+    if (batches := index_batches(data, len(data) // HEADER_BYTES)) is None:
+        return {}  # the session reports the damage, with its partition and offset
+    attributes, offsets, records = batches["attributes"], batches["base_offsets"], batches["records"]
+    ends = batches["ends"].searchsorted(np.cumsum([sum(map(len, chunks)) for chunks in partitions]), "right")
+    counts = np.diff(ends, prepend=0)
+    firsts = ends - counts
+    follows = offsets == np.roll(offsets + records, 1)
+    follows[firsts] = True
+    is_plain = follows & (records == batches["last_offset_deltas"] + 1) & (attributes & (CODEC_MASK | CONTROL) == 0)
+    can_merge = np.logical_and.reduceat(is_plain, firsts)
+    if not can_merge.any():
+        return {}
+    chosen = {name: column[can_merge.repeat(counts)] for name, column in batches.items()}
+    columns = scan_columns(
+        BatchColumns(
+            NONE,
+            ByteRanges(data, chosen["begins"] + HEADER_BYTES, chosen["ends"]),
+            chosen["base_offsets"],
+            chosen["last_offset_deltas"],
+            chosen["base_timestamps"],
+            chosen["max_timestamps"],
+            chosen["attributes"] & LOG_APPEND_TIME != 0,
+            chosen["records"],
+        ),
+        "a chunk of the archive",
+    )
+    contents, merged, first = ByteRanges(columns.data, columns.content, columns.ends), {}, 0
+    record_ends = columns.firsts[counts[can_merge].cumsum()]
+    for index, end in zip(np.flatnonzero(can_merge).tolist(), record_ends.tolist(), strict=True):
+        own = slice(first, end)
+        times = columns.timestamps[own]
+        payload = pack_records(columns.attributes[own], times - times[0], [contents.of(own)])
+        merged[index] = assemble_batch(payload, NONE, end - first, int(times[0]), int(times.max()))
+        place_batch(merged[index], int(columns.offsets[first]), epoch_of(partitions[index][-1]))
+        first = end
+    return merged
