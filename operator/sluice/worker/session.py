@@ -287,6 +287,7 @@ class Session:
         if self._assignment.bookmarks:  # positions have to say where the last records went
             await self._sink.drain(self._check)
         recommit = self._recommit_due()
+        has_new_note = any(p.note != p.reported_note for p in self.partitions)  # a restore's scan moves no position
         reporting = self._status.renew(self.partitions, ending=ending)
         moving = [p for p in self.partitions if p.dirty or recommit or p.source in reporting]
         if not moving:
@@ -305,6 +306,7 @@ class Session:
             self._recommitted = time.monotonic()
         if advances:
             self._has_advanced = True
+        if advances or has_new_note:
             self._on_progress()
         if self._spans is not None:
             self._spans.send_commit(began, lambda: self.counts)

@@ -9,6 +9,7 @@ from unittest.mock import patch
 import pytest
 
 from sluice.archive.access import ArchiveAccess
+from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.grants import withdraw_grants
 from sluice.engine.restore import copying
 from sluice.journal.positions import read_positions
@@ -358,6 +359,34 @@ LAG = {"min.compaction.lag.ms": str(5 * DAY_MS // 2)}
 @story
 async def test_a_topic_comes_back_with_what_the_cleaner_would_have_left(world, config, days, restored):
     assert await restore_state(world, config, days) == restored
+
+
+@story
+async def test_a_long_scan_outlasts_a_short_outage_of_the_bucket(world):
+    archive = await make_archive(world)
+    state, packs = archive.add_topic("state", config=COMPACT), []
+    for number in range(40):
+        archive.append(state, 0, [(b"key", b"%d" % number)])
+        packs.append((await archive.commit(point=True)).chunks[0].pack.name)
+    await begin_restore(world)
+    failures = [BucketRefusedError("the credentials have expired")]
+
+    async def answer_slowly(_, name):
+        if name in packs:
+            await asyncio.sleep(15)
+        if name == packs[30] and failures:
+            raise failures.pop()
+
+    world.bucket().before = answer_slowly
+    (worker,) = make_workers(world)
+    with (
+        patch.object(chunk_reader, "_GROUP_BYTES", 1),
+        patch.object(chunk_reader, "_GROUP_CHUNKS", 1),
+        patch.object(chunk_reader, "_GROUPS_AHEAD", 1),
+    ):
+        await asyncio.wait_for(worker.run(), 2000)
+
+    assert (read_pairs(world), failures) == ([(b"key", b"39")], [])
 
 
 @story
