@@ -36,7 +36,7 @@ class CommitTree:
     def __init__(self, chain: CommitChain) -> None:
         self._chain = chain
         self._cache: OrderedDict[str, bytes] = OrderedDict()
-        self.cached_bytes = 0
+        self.cached_bytes, self.most_cached_bytes = 0, CACHE_BYTES
 
     async def load(self, name: str) -> Document:
         """The contents of an object that must exist."""
@@ -156,6 +156,6 @@ class CommitTree:
             self._cache[name] = data
             self.cached_bytes += len(data) + _ENTRY_BYTES
         self._cache.move_to_end(name)
-        while self.cached_bytes > CACHE_BYTES:
+        while self.cached_bytes > self.most_cached_bytes:
             self.cached_bytes -= len(self._cache.popitem(last=False)[1]) + _ENTRY_BYTES
         return data

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 _FIRST_OPENING_SECONDS: Final = 30.0
 """A worker that has never opened the archive gives up so soon, since only its exit tells users the cause."""
+_CACHE_BYTES: Final = 4 * 1024 * 1024
+"""Of the catalog's objects. A walk reads each commit once, so only summaries and listings are worth keeping."""
 
 
 class MountedArchive:
@@ -84,6 +86,7 @@ class MountedArchive:
         repository = await ArchiveRepository.open(store, access.make_root_key(), damaged=options.allowed_missing)
         if (found := repository.identity.archive_id) != archive_id:
             raise ForeignBucketError(f"{repository.store.url} has archive {found}, but the restore is of {archive_id}")
+        repository.catalog.tree.most_cached_bytes = _CACHE_BYTES
         self._repository = repository
         return repository
 

@@ -44,6 +44,8 @@ _AMENDMENTS_SECONDS: Final = 5.0
 _RETRY_DAMAGE_SECONDS: Final = 30.0
 _OTHERS_SECONDS: Final = 0.01
 """Wait of a read while only partitions that it didn't ask for have batches."""
+_TURN_SECONDS: Final = 0.05
+"""Time for which a flush keeps other tasks waiting. In each of its turns, the session looks at all its partitions."""
 
 _Ranges = Mapping[PartitionId, tuple[int, int]]
 
@@ -329,9 +331,9 @@ class RestoreSource:
 
 async def _flush_all(joiner: ChunkJoiner) -> None:
     """Pass on all that is gathered. Scans and erased keys take time, so other tasks get their turns in between."""
-    turn_ends = time.monotonic() + _OTHERS_SECONDS
+    turn_ends = time.monotonic() + _TURN_SECONDS
     for places in joiner.divide_places():
         joiner.flush(*places)
         if time.monotonic() > turn_ends:
             await asyncio.sleep(0)
-            turn_ends = time.monotonic() + _OTHERS_SECONDS
+            turn_ends = time.monotonic() + _TURN_SECONDS
