@@ -534,14 +534,23 @@ groups:
           max by (kind, namespace, name, type, reason) (
             sluice_object_condition_failing{kind="Archive", type=~"AllTopicsArchived|WithoutGaps|Verified", reason!~"Progressing|RecordsMissedEarlier"}
           )
+          or
+          max by (kind, namespace, name, type, reason) (
+            sluice_object_condition_failing{kind="Archive", type="AllTopicsArchived", reason="Progressing"}
+          )
+            and on (namespace, name) count_over_time(
+              max by (namespace, name) (
+                sluice_object_condition_failing{kind="Archive", type="AllTopicsArchived", reason="Progressing"}
+              )[6h:10m]
+            ) >= 34
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} may lack records: {{ $labels.reason }}"
           description: >-
-            Topics are left out, offsets were missed, or a verification has failed. The Archive's condition
-            {{ $labels.type }} has the details.
+            Topics are left out, the copy of a new topic has taken six hours, offsets were missed, or a verification has
+            failed. The Archive's condition {{ $labels.type }} has the details.
           runbook_url: docs/runbooks/SluiceArchiveIncomplete.md
       - alert: SluiceArchiveKeyRotated
         expr: |

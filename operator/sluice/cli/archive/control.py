@@ -10,6 +10,7 @@ from typing import Final
 
 from sluice.api.archive import VERIFY_ANNOTATION, ArchiveStatus
 from sluice.api.base import PAUSED_ANNOTATION, Condition, ConditionType
+from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive
 from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
 from sluice.cli.kubectl_flags import fail
@@ -22,19 +23,27 @@ from sluice.plan.times import format_time
 
 _POLL_SECONDS: Final = 1.0
 _MOST_NAMES: Final = 20
+_STATUS_DELAY_MS: Final = 300_000
+"""A running operator writes the newest restore point into the status well within this time."""
 
 
 @with_kubernetes
 async def run_show(kube: Kube, name: str, output: str | None, namespace: str) -> int:
-    """Print an Archive's status; exit code 0 if it is ready."""
+    """Print an Archive's status; exit code 0 if it is ready, and the status is recent."""
     archive: Archive = await get_resource(kube, "Archive", namespace, name)
+    now, point = datetime.now(UTC), archive.status.restore_point
     if output is not None:
         print(format_output(archive.status.manifest(), output))
     else:
-        for label, text in _list_facts(archive, datetime.now(UTC)):
+        for label, text in _list_facts(archive, now):
             print(escape_controls(f"{label + ':':<19}{text}"))
     ready = find_condition(archive, ConditionType.READY)
-    return 0 if ready and ready.status == "True" else 1
+    if ready is None or ready.status != "True":
+        return 1
+    if point and (now - point).total_seconds() * 1000 > milliseconds(archive.spec.late_after) + _STATUS_DELAY_MS:
+        remedy = f"Remove the annotation {PAUSED_ANNOTATION}" if archive.paused else "Check that the operator runs"
+        return print_note(f"{name}: the status is out of date, so the writer may have stopped. {remedy}", 1)
+    return 0
 
 
 def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:

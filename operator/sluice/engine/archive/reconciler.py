@@ -22,9 +22,16 @@ from sluice.engine.archive.replaced_objects import ReplacedObjectsStep
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.archive.status import ArchiveGaps, ArchiveStatusWriter, measure_restore_point
 from sluice.engine.archive.verification import verify_archive
-from sluice.engine.archive.writer import ArchiveWriters, revoke_writer, select_archived_topics, stop_writer
+from sluice.engine.archive.writer import (
+    ArchiveWriters,
+    limit_archived_topics,
+    revoke_writer,
+    select_archived_topics,
+    stop_writer,
+)
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.bulk import collect_errors
+from sluice.engine.runtime.conditions import write_paused
 from sluice.engine.runtime.deletion import finalize_resources
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.first_steps import DueObjects
@@ -67,6 +74,7 @@ class ArchiveReconciler:
             upkeep.rotate_root_key,
             select_archived_topics,
             keep_ceilings,
+            limit_archived_topics,
             self._writers,
             upkeep.write_summaries,
             upkeep.audit_last_commit,
@@ -102,6 +110,9 @@ class ArchiveReconciler:
             await notify_leaving(self._steps, archive.key, archive, DepartureReason.DELETING)
             cluster = cluster_key(archive.spec.cluster_ref, archive.namespace)
             results |= await finalize_resources(self._context, cluster, [archive], due=[archive], undo=self._revoke)
+        for archive in due.paused:  # its writer stops sooner or later, so the alert needs the metrics
+            measure_restore_point(self._context, archive, archive.status.restore_point)
+            await write_paused(self._context, archive)
         for archive in due.live:
             results[archive.key] = await self._run_steps(ArchiveScan(self._context, [archive]))
         return results

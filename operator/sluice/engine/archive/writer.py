@@ -35,6 +35,7 @@ from sluice.plan.archive.expiry import find_keep_in_force
 from sluice.plan.archive.health import WriterTrouble, read_time
 from sluice.plan.archive.repairs import list_repairs
 from sluice.plan.archive.selection import FormerSelection, select_topics
+from sluice.plan.archive.writer_capacity import count_excess_topics, count_key_days, leave_out_excess_topics
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.pod_start_problems import has_ended
 from sluice.plan.times import format_time
@@ -44,9 +45,6 @@ from sluice.worker.errors import BadPlanError, ExitCode
 
 ARCHIVE_WORKERS: Final = WorkerKind("Archive", "archive", lambda archive: f"{archive.namespace}/{archive.name}")
 OWN_TOPICS: Final = (ledger.TOPIC, audit.TOPIC, group_snapshots.TOPIC)
-_DAYS_OF_KEYS: Final = 8
-_MOST_KEYS: Final = 16_000
-"""So many keys fit into a Secret. With thousands of topics, the writer gets fewer days."""
 _KEYS_EVERY: Final = timedelta(minutes=1)
 _RESTART_AFTER: Final = timedelta(seconds=30)
 """Pause after a failure. Kubernetes' own would grow to several minutes."""
@@ -85,6 +83,13 @@ async def select_archived_topics(scan: ArchiveScan) -> None:
     so_far = await _recall_selection(scan, in_kafka)
     policies = find_policies(scan.context, scan.cluster, in_kafka, lambda policy: policy.residency)
     scan.selection = select_topics(scan.archive.spec, scan.cluster, in_kafka, bodies, policies, OWN_TOPICS, so_far)
+
+
+async def limit_archived_topics(scan: ArchiveScan) -> None:
+    """Step: leave out the new topics for which the writer's Secret has no room, so that the others go on."""
+    if count_excess_topics(scan.selection):
+        known = await _read_topics(scan.context, scan.archive) or scan.repository.catalog.head
+        scan.selection = leave_out_excess_topics(scan.selection, set(known.names.values() if known else ()))
 
 
 async def _recall_selection(scan: ArchiveScan, in_kafka: Mapping[str, TopicDescription]) -> FormerSelection:
@@ -196,7 +201,7 @@ class ArchiveWriters:
         repository, selection, now = scan.repository, scan.selection, self._context.clock()
         keys, index_keys, head = state.topics.keys, state.topics.index_keys, repository.catalog.head
         minute = now.timestamp() // _KEYS_EVERY.total_seconds()
-        number = max(2, min(_DAYS_OF_KEYS, _MOST_KEYS // max(1, len(selection.names))))
+        number = count_key_days(selection)
         days = _list_days(now, number)
         if scan.is_writer_behind and head is not None:  # it may be the operator's clock that is wrong
             days = sorted({*_list_days(read_time(head.time_ms), 2), *days[: number - 2]})

@@ -38,10 +38,10 @@ _DEADLINE: Final = 900.0
 """Seconds after which a reconciliation counts as stuck and is ended (the next one continues)."""
 _NOT_LOGGED: Final = (UserError, WaitingError, KafkaRefusedError, NotLeaderError)
 """Errors that aren't logged here: the object's condition reports them, or they are no failure."""
-_HANDLING_PAUSES: Final = frozenset({"MessagingCluster", "ReplayJob", "User", "ConsumerGroup"})
+_HANDLING_PAUSES: Final = frozenset({"MessagingCluster", "ReplayJob", "User", "ConsumerGroup", "Archive"})
 """Kinds whose reconcilers see paused objects, too: workers of replays run on unless they are stopped, a cluster's
-finalizer follows its ``deletionPolicy``, a User in a namespace that is no longer allowed loses its rights, and steps of
-a ConsumerGroup clean up."""
+finalizer follows its ``deletionPolicy``, a User in a namespace that is no longer allowed loses its rights, steps of
+a ConsumerGroup clean up, and an Archive's restore point is still measured."""
 _HANDLING_INVALID_SPECS: Final = frozenset({"ReplayJob", "User"})
 """Kinds whose reconcilers also get objects with invalid specs: workers may have to stop, or ACLs to be removed."""
 _WAITS_AFTER: Final = 0.2

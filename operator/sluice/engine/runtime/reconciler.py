@@ -49,7 +49,7 @@ class Reconciler(Protocol):
     It sees keys, reads the objects from the index, and is called again whenever something may have changed: it
     must not care why it is called. Deleted objects are called for too (the index has no object for the key then).
     Objects whose spec can't be read are passed on only if they are ReplayJobs or Users, and paused ones only if they
-    are ReplayJobs, MessagingClusters, Users or ConsumerGroups.
+    are ReplayJobs, MessagingClusters, Users, ConsumerGroups or Archives.
     """
 
     @property

@@ -158,7 +158,7 @@ def select_topics(
         elif its is None and wanted.selector is not None and topic.id in so_far.archived:
             names[topic.id] = name
             inherited.append(name)
-    all_ids = [topic.id for topic in in_kafka.values()]
+    all_ids = {topic.id for topic in in_kafka.values()}
     unmatched = _describe_unmatched(spec, in_kafka.values(), has_labelled=has_labelled or bool(inherited))
     return ArchiveSelection(names, left_out, all_ids, inherited, {*own, RECORD_TOPIC}, sorted(internal), unmatched)
 

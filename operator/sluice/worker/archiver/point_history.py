@@ -67,7 +67,9 @@ class PointHistory:
         surveyed = frozenset(topic.topic_id for topic in point.topics)
         self._surveys.append(_EarlierSurvey(point.time_ms, groups, surveyed, unreached))
         oldest = min(held.values(), key=self._surveys.index, default=self._surveys[-1])
-        self._forget_surveys(oldest, is_waiting=bool(left_out))
+        if None not in passed.values():  # or else a partition has yet to pass the first, however long that takes
+            self._forget_surveys_before(oldest, keeps_recent=bool(new))
+        self._thin_out_surveys(oldest)
         if not all(map(self.may_leave_out, left_out)):
             return None
         self._topic_ids = surveyed - left_out
@@ -92,12 +94,15 @@ class PointHistory:
                 return survey
         return None
 
-    def _forget_surveys(self, needed: _EarlierSurvey, *, is_waiting: bool) -> None:
-        """Keep the surveys from the ``needed`` one on, and recent ones for topics that wait to be in points."""
+    def _forget_surveys_before(self, needed: _EarlierSurvey, *, keeps_recent: bool) -> None:
+        """Recent surveys serve a topic that is still being copied, in case its copy ends before an open transaction."""
         surveys, recent_ms = self._surveys, self._surveys[-1].time_ms - LONGEST_TRANSACTION_MS
-        while surveys[0] is not needed and not (is_waiting and surveys[0].time_ms >= recent_ms):
+        while surveys[0] is not needed and not (keeps_recent and surveys[0].time_ms >= recent_ms):
             del surveys[0]
-        if len(surveys) > _MOST_SURVEYS:
+
+    def _thin_out_surveys(self, needed: _EarlierSurvey) -> None:
+        """Of too many surveys, drop the one whose neighbors are closest in time."""
+        if len(surveys := self._surveys) > _MOST_SURVEYS:
             inner = (at for at in range(1, len(surveys) - 1) if surveys[at] is not needed)
             del surveys[min(inner, key=lambda at: surveys[at + 1].time_ms - surveys[at - 1].time_ms)]
 

@@ -10,7 +10,7 @@ import gc
 import logging
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Final, Literal, cast
@@ -20,9 +20,11 @@ from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_st
 from sluice.kafka.record_errors import DeniedError, DoubtError, RefusedError, ReplayError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import as_session_errors
+from sluice.plan.archive.commits import PartitionId
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics, read_file
 from sluice.worker.archiver.committer import PackUploads, WriterChain
 from sluice.worker.archiver.point_history import PointHistory
+from sluice.worker.archiver.progress import RepairProgress
 from sluice.worker.archiver.session import WriterSession
 from sluice.worker.archiver.survey import WriterAdmin
 from sluice.worker.credential_renewal import await_renewal
@@ -58,6 +60,7 @@ class ArchiveWriter:
         self._connect = connect
         self._chain = WriterChain(assignment, os.urandom(8).hex())
         self._points = PointHistory()
+        self._repairs: Mapping[PartitionId, RepairProgress] = {}
         self._retries = Retries(assignment.stall_seconds)
         self._topics = (b"", WriterTopics())
         self._session: WriterSession | None = None
@@ -90,7 +93,7 @@ class ArchiveWriter:
                 self._points.resume(await chain.read_last_point())
                 packs = PackUploads(store, assignment.archive_id, chain.list_erased, chain.clock)
                 session = WriterSession(
-                    assignment, chain, packs, self._points, admin, self._read_settings, self._read_topics
+                    assignment, chain, packs, self._points, self._repairs, admin, self._read_settings, self._read_topics
                 )
                 if not self._stopping:
                     await self._follow(session)
@@ -110,7 +113,7 @@ class ArchiveWriter:
         try:
             await session.run(self._retries.progress)
         finally:
-            self._session = None
+            self._session, self._repairs = None, session.committed_repairs
             renewal.cancel()
             await asyncio.gather(renewal, return_exceptions=True)
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.plan.archive import following
@@ -24,6 +25,13 @@ from sluice.worker.archiver.point_history import GroupOffsets, PointHistory
 from sluice.worker.archiver.survey import SurveyedPartition, WriterSurvey
 
 
+class RepairProgress(NamedTuple):
+    """A partition's ``repair`` and ``repairs`` at a commit. A large repair takes longer than a session lasts."""
+
+    left: Repair | None
+    begun: tuple[Repair, ...]
+
+
 @dataclass(slots=True, eq=False)
 class FollowedPartition:
     """A partition in one session.
@@ -39,7 +47,7 @@ class FollowedPartition:
         served: the number of the last Fetch that had records for it.
         replaced_from: the first offset that Kafka has lost. The next commit ends with the lost records.
         repair: the damaged offsets that are left to copy again, once no other base is open. ``repairs`` are all that
-            this session has begun. No commit stores them: the operator asks until the archive has the copies.
+            this worker has begun. No commit stores them: the operator asks until the archive has the copies.
     """
 
     place: PartitionId
@@ -133,7 +141,13 @@ class PendingPoint:
 class WriterProgress:
     """Begins at a commit, and takes in surveys and fetched runs. It has no effects."""
 
-    def __init__(self, head: ArchiveCommit, keep_seconds: int, points: PointHistory) -> None:
+    def __init__(
+        self,
+        head: ArchiveCommit,
+        keep_seconds: int,
+        points: PointHistory,
+        repairs: Mapping[PartitionId, RepairProgress],
+    ) -> None:
         self.topics = WriterTopics(head.names)
         self.partitions: dict[PartitionId, FollowedPartition] = {}
         self.pending: PendingPoint | None = None
@@ -149,6 +163,13 @@ class WriterProgress:
         self._unread: set[PartitionId] = set()
         for place, position in head.positions.items():
             self._follow(place, position)
+            if (known := repairs.get(place)) is not None:
+                self.partitions[place].repair, self.partitions[place].repairs = known.left, list(known.begun)
+
+    def describe_repairs(self) -> dict[PartitionId, RepairProgress]:
+        """The repairs that have begun. The next session may go on from there once all fetched runs are committed."""
+        begun = (one for one in self.partitions.values() if one.repairs)
+        return {one.place: RepairProgress(one.repair, tuple(one.repairs)) for one in begun}
 
     def take_survey(self, topics: WriterTopics, survey: WriterSurvey, *, with_point: bool) -> None:
         """Take up new partitions, leave those of other topics, and note what Kafka has deleted."""
@@ -204,6 +225,7 @@ class WriterProgress:
             return
         if is_first and seen.compacted and following.may_miss_tombstones(position, time_ms, seen.delete_retention_ms):
             position = partition.position = following.restart_base(position)
+            partition.repair, partition.repairs = None, []
         if seen.start > position.offset:
             self._note_gap(partition.place, position.offset, seen.start, GapCause.EXPIRED)
             partition.move_to(position._replace(offset=seen.start, epoch=UNKNOWN))

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter
@@ -22,14 +22,14 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection
 from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
 from sluice.kafka.wire.reading import OFFSET_OUT_OF_RANGE, fetch_partitions
-from sluice.plan.archive.commits import KeyId
+from sluice.plan.archive.commits import KeyId, PartitionId
 from sluice.plan.archive.following import choose_keys, format_key_day
 from sluice.plan.kafka_types import kafka_uuid
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.batches import CHUNK_BYTES, split_runs
 from sluice.worker.archiver.committer import PackUploads, WriterChain
 from sluice.worker.archiver.point_history import PointHistory
-from sluice.worker.archiver.progress import FollowedPartition, WriterProgress
+from sluice.worker.archiver.progress import FollowedPartition, RepairProgress, WriterProgress
 from sluice.worker.archiver.survey import Address, WriterAdmin
 from sluice.worker.kafka_source import is_only_compacted
 from sluice.worker.source import WantedBatches
@@ -59,6 +59,7 @@ class WriterSession:
         chain: WriterChain,
         packs: PackUploads,
         points: PointHistory,
+        repairs: Mapping[PartitionId, RepairProgress],
         admin: WriterAdmin,
         settings: Callable[[], ConnectionSettings],
         read_topics: Callable[[], WriterTopics],
@@ -70,7 +71,8 @@ class WriterSession:
         self._admin = admin
         self._settings = settings
         self._read_topics = read_topics
-        self._progress = WriterProgress(chain.head, assignment.keep_seconds, points)
+        self._progress = WriterProgress(chain.head, assignment.keep_seconds, points, repairs)
+        self.committed_repairs = repairs
         self._patience_ends = 0.0
         self._pause = assignment.commit_seconds * _PAUSE_SHARE
         self._fetchers: dict[Address, asyncio.Event] = {}
@@ -122,8 +124,10 @@ class WriterSession:
 
     async def _commit(self) -> None:
         uploads, contents = self._packs.take_uploads(), self._progress.take_contents()
+        repairs = self._progress.describe_repairs()
         chunks = [chunk for upload in uploads for chunk in await upload]
         await self._chain.commit(replace(contents, chunks=chunks))
+        self.committed_repairs = repairs
         for gap in contents.gaps:
             name = f"{contents.names[gap.place.topic_id]}-{gap.place.partition}"
             log.warning("gap in %s from offset %d to %d: %s", name, gap.first, gap.end - 1, gap.cause.value)

@@ -2024,14 +2024,17 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceArchiveBehind.md
     - alert: SluiceArchiveIncomplete
       expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"Archive\", type=~\"\
-        AllTopicsArchived|WithoutGaps|Verified\", reason!~\"Progressing|RecordsMissedEarlier\"}\n)\n"
+        AllTopicsArchived|WithoutGaps|Verified\", reason!~\"Progressing|RecordsMissedEarlier\"}\n)\nor\nmax by (kind, namespace,\
+        \ name, type, reason) (\n  sluice_object_condition_failing{kind=\"Archive\", type=\"AllTopicsArchived\", reason=\"\
+        Progressing\"}\n)\n  and on (namespace, name) count_over_time(\n    max by (namespace, name) (\n      sluice_object_condition_failing{kind=\"\
+        Archive\", type=\"AllTopicsArchived\", reason=\"Progressing\"}\n    )[6h:10m]\n  ) >= 34\n"
       for: 15m
       labels:
         severity: warning
       annotations:
         summary: 'Archive {{ $labels.namespace }}/{{ $labels.name }} may lack records: {{ $labels.reason }}'
-        description: Topics are left out, offsets were missed, or a verification has failed. The Archive's condition {{ $labels.type
-          }} has the details.
+        description: Topics are left out, the copy of a new topic has taken six hours, offsets were missed, or a verification
+          has failed. The Archive's condition {{ $labels.type }} has the details.
         runbook_url: https://docs.example/runbooks/SluiceArchiveIncomplete.md
     - alert: SluiceArchiveKeyRotated
       expr: 'time() - max by (namespace, name) (sluice_archive_key_rotation_timestamp_seconds) < 86400

@@ -476,6 +476,21 @@ tests:
         exp_samples:
           - labels: '{severity="warning", name="main", reason="TopicsLeftOut"}'
             value: 1
+  - name: 'the writer of an archive never catches up with a new topic'
+    interval: 2m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="main",type="AllTopicsArchived",status="False",reason="Progressing"}'
+        values: '1x200'
+      - series: 'sluice_object_condition_failing{kind="Archive",namespace="demo",name="well",type="AllTopicsArchived",status="False",reason="Progressing"}'
+        values: '1x60 stale _x78 1x60'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceArchiveIncomplete", alertstate="firing"})
+        eval_time: 5h
+      - expr: count by (name, reason) (ALERTS{alertname="SluiceArchiveIncomplete", alertstate="firing"})
+        eval_time: 6h20m
+        exp_samples:
+          - labels: '{name="main", reason="Progressing"}'
+            value: 1
   - name: 'the root key of an archive is rotated'
     interval: 4m
     input_series:

@@ -4,6 +4,8 @@ import asyncio
 import json
 import stat
 from contextlib import asynccontextmanager
+from datetime import timedelta
+from types import SimpleNamespace
 
 import pytest
 from typer.testing import CliRunner
@@ -60,6 +62,7 @@ async def world(monkeypatch, tmp_path):
 
     monkeypatch.setattr(kubernetes, "open_kubernetes", connect)
     monkeypatch.setattr(control, "_POLL_SECONDS", 0)
+    monkeypatch.setattr(control, "datetime", SimpleNamespace(now=lambda _: made.now))
     monkeypatch.chdir(tmp_path)
     made.has_operator = True
     return made
@@ -102,6 +105,17 @@ async def test_show_tells_the_restore_point_or_what_is_missing(world):
     assert "Whole points:      none" in told
     assert "Exact points:      since 2020-02-02T00:00:00Z" in told
     assert json.loads((await run("show", "-o json"))[1])["archiveId"] == world.status(MAIN)["archiveId"]
+
+
+@pytest.mark.parametrize("flags", ["", "-o json"])
+async def test_show_fails_if_nobody_has_updated_a_ready_status_for_long(world, flags):
+    await start(world)
+    world.has_operator = False
+    world.now += timedelta(minutes=4)
+    assert (await run("show", flags))[0] == 0
+    world.now += timedelta(hours=3)
+    code, told = await run("show", flags)
+    assert (world.condition(MAIN)[0], code, "the status is out of date" in told) == ("True", 1, True)
 
 
 async def test_show_names_twenty_topics_and_all_of_them_in_json(world):

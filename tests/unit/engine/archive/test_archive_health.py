@@ -1,6 +1,7 @@
 """When an Archive counts as late: its own limit, open transactions, new topics and wrong clocks."""
 
-from datetime import timedelta
+import asyncio
+from datetime import datetime, timedelta
 
 import pytest
 
@@ -8,7 +9,7 @@ from sluice.engine.workers.credentials import WorkerCredentials
 from sluice.kube.pki import make_authority
 from sluice.plan.archive.commits import WRITER_CLOCK, ArchivePosition, PartitionId, TopicAtPoint
 from sluice.plan.times import format_time
-from tests.unit.engine.archive.archives import commit, end_pod, find_jobs, go_on, put_pod, read_topics
+from tests.unit.engine.archive.archives import METRIC, commit, end_pod, find_jobs, go_on, put_pod, read_topics
 
 SINK = PartitionId("id", 0)
 WAITS = "sink-0 waits at offset 5 for an open transaction of producer 7"
@@ -123,3 +124,16 @@ async def test_a_writer_that_failed_on_a_node_with_a_clock_ahead_is_started_agai
     world.now -= DAYS
     await go_on(world, archive, 40)
     assert [one["metadata"]["uid"] == job["metadata"]["uid"] for one in find_jobs(world)] == [False]
+
+
+async def test_a_paused_archive_has_the_metrics_of_its_alert_also_in_a_new_operator(world, archive):
+    shown = datetime.fromisoformat(world.status(archive)["restorePoint"])
+    world.put_archive(annotations={"sluice.dev/paused": "true"})
+    for metric in (world.context.metrics.archive_restore_point, world.context.metrics.archive_late_after):
+        world.context.metrics.replace(archive, metric, {})
+    world.restart()
+    async with world.run_loop(), asyncio.timeout(60):
+        while world.condition(archive)[1] != "Paused":  # noqa: ASYNC110 - the double has no event for it
+            await asyncio.sleep(0.01)
+    assert world.read_metric(METRIC, namespace="kafka", name="main") == shown.timestamp()
+    assert world.read_metric("sluice_archive_late_after_seconds", namespace="kafka", name="main") == 120

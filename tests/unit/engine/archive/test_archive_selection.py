@@ -1,9 +1,16 @@
 """The topics that an Archive gives its writer."""
 
+import random
+from base64 import urlsafe_b64encode
+from dataclasses import replace
+
 import pytest
 
-from sluice.plan.archive import selection
+from sluice.plan.archive import selection, writer_capacity
+from sluice.plan.archive.commits import KeyId, PartitionId
+from sluice.plan.archive.repairs import Repair
 from sluice.plan.times import format_time
+from sluice.worker.archiver.assignment import WriterTopics
 from tests.unit.engine.archive.archives import (
     BY_LABEL,
     JOURNAL,
@@ -80,6 +87,39 @@ def test_the_names_in_a_status_fit_into_an_object():
     names = {str(number): f"{number:0249}" for number in range(8000)}
     fields = selection.ArchiveSelection(names, {}).list_for_status()
     assert (fields["topics"], len(fields["topic_names"])) == (8000, 1984)
+
+
+@pytest.mark.parametrize(
+    ("selected", "others", "random_bytes", "fewest"),
+    [(10_000, 0, 0, 6500), (2000, 20_000, 0, 2000), (5000, 0, 100, 3000)],
+)
+def test_the_keys_of_the_topics_that_stay_selected_fit_into_a_secret(selected, others, random_bytes, fewest):
+    chance = random.Random(1)  # noqa: S311 - it has to be repeatable
+    ids = [urlsafe_b64encode(chance.randbytes(16)).decode()[:22] for _ in range(selected + others)]
+    names = {
+        at: f"team-{n % 200}.orders-{n}{chance.randbytes(random_bytes).hex()}" for n, at in enumerate(ids[:selected])
+    }
+    fitting = writer_capacity.leave_out_excess_topics(selection.ArchiveSelection(names, {}, ids), ())
+    days = [f"2027-01-0{1 + day}" for day in range(writer_capacity.count_key_days(fitting))]
+    keys = {KeyId(topic_id, day): chance.randbytes(32) for topic_id in fitting.names for day in days}
+    places = [PartitionId(topic_id, number) for topic_id in list(fitting.names)[:1000] for number in range(5)]
+    repairs = {place: (Repair(first := chance.randrange(10**9), first + 500, 99_999),) for place in places}
+    topics = WriterTopics.update(WriterTopics(), fitting.names, fitting.all_ids, keys, {})
+    assert len(replace(topics, repairs=repairs).to_bytes()) < 1024 * 1024
+    assert (len(fitting.names) >= fewest, len(fitting.names) + len(fitting.left_out)) == (True, selected)
+
+
+async def test_a_topic_too_many_is_named_stops_no_other_and_is_taken_up_when_there_is_room(world, archive, monkeypatch):
+    monkeypatch.setattr(writer_capacity, "_SECRET_BYTES", 560)
+    world.kafka.create_topic("a-new-one", 1)
+    world.restart()
+    for _ in range(2):
+        await go_on(world, archive)
+        assert (list_archived(world), world.condition(archive)[0]) == ({"orders"}, "True")
+        assert "a-new-one: the writer's Secret has no room" in world.message(archive, "AllTopicsArchived")
+    world.kafka.delete_topic("orders")
+    await go_on(world, archive)
+    assert list_archived(world) == {"a-new-one"}
 
 
 async def test_a_topic_in_its_deletion_window_keeps_its_residency(world):

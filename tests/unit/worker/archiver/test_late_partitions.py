@@ -146,3 +146,15 @@ def test_a_transaction_that_hangs_for_days_keeps_few_surveys_and_the_offsets_fro
         point = history.complete(taken, groups, {place: 5} if number > 5 else {}, ())
     assert (point.groups, point.held_back, point.topics[0].ends) == ({"group": {place: 5}}, {place: 500_000}, [5])
     assert len(history._surveys) == 12
+
+
+@pytest.mark.parametrize("is_first_point", [False, True])
+def test_a_topic_whose_transactions_overlap_and_take_an_hour_joins_the_points(is_first_point):
+    history, place = PointHistory(), PartitionId("id", 0)
+    history.resume(None if is_first_point else RestorePoint(0, [], {}))
+    for minute in range(60, 125):  # a record each minute, and a transaction begins each half hour
+        groups = {"group": {place: minute}}
+        taken = RestorePoint(minute * 60_000, [TopicAtPoint("id", "sink", 3, {}, [0], [minute])], groups)
+        point = history.complete(taken, groups, {place: minute // 30 * 30 - 30}, ())
+    assert find_ends(point) == {"sink": [90]}
+    assert 60 <= point.groups["group"][place] <= 90

@@ -77,3 +77,18 @@ async def test_a_topic_counts_as_compacted_for_good_once_it_has_been(bench):
     bench.start()
     await bench.await_point()
     assert list(bench.archive.head.compacted) == [bench.find_id("orders")]
+
+
+@story
+async def test_a_repair_of_a_compacted_partition_goes_on_after_each_renewal_of_the_certificate(bench, monkeypatch):
+    bench.kafka.set_config("orders", {"cleanup.policy": "compact"})
+    await archive_records(bench, 200)
+    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.process.await_renewal", lambda _: asyncio.sleep(45))
+    bench.kafka.latency = lambda: 0.3
+    await bench.kill()
+    ask_for(bench, Repair(190, 200, 2))
+    bench.start()
+    await asyncio.sleep(600)
+    assert [offset for first, end in await list_bases(bench) for offset in range(first, end)] == list(range(200))
