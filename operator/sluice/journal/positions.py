@@ -71,7 +71,9 @@ def _parse_position(at: OffsetAndMetadata) -> CommittedPosition:
 
 
 def _to_offset(at: CommittedPosition) -> OffsetAndMetadata:
-    metadata = at.counts.to_offset_metadata(owner=at.owner, transaction=at.transaction, bookmarks=at.bookmarks)
+    metadata = at.counts.to_offset_metadata(
+        owner=at.owner, transaction=at.transaction, bookmarks=at.bookmarks, note=at.note.to_text()
+    )
     return OffsetAndMetadata(at.offset, metadata, at.leader_epoch)
 
 

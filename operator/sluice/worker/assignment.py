@@ -12,6 +12,7 @@ from typing import Any, Final
 from sluice.kafka.replay_positions import TRANSACTION_TIMEOUT_MS, transactional_id
 from sluice.plan.replay.position.offset_metadata import PartitionOwner
 from sluice.plan.schema.schema import Schemas
+from sluice.worker.compressed_assignment import expand_assignment
 from sluice.worker.errors import AlteredPlanError, BadPlanError
 from sluice.worker.kafka_access import KafkaAccess as KafkaAccess
 from sluice.worker.selection.record_rules import NO_RULES, RecordRules, RedriveRules
@@ -241,7 +242,7 @@ class Assignment:
             BadPlanError: the text is malformed, or has another release's format.
         """
         try:
-            value: dict[str, Any] = json.loads(text)
+            value = expand_assignment(json.loads(text))
             if value.pop("format") != FORMAT:
                 raise BadPlanError("the plan was written by another release of Sluice")
             parsed = {

@@ -11,9 +11,10 @@ from datetime import datetime
 from functools import partial
 from typing import Final
 
-from sluice.api.objects import Key
+from sluice.api.objects import Cluster, Key
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.engine.restore.copying import RestoreWorkers
+from sluice.engine.restore.coverage import warn_of_lost_exactness
 from sluice.engine.restore.disks import check_room_left
 from sluice.engine.restore.finishing import (
     audit_restore_end,
@@ -21,6 +22,7 @@ from sluice.engine.restore.finishing import (
     finish_restore,
     require_no_other_writer,
 )
+from sluice.engine.restore.idle_positions import IdlePositionKeeper
 from sluice.engine.restore.planning import explain_use, plan_restore, refuse_restore
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.restore.targets import create_targets
@@ -69,6 +71,7 @@ class RestoreActions:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._workers = RestoreWorkers(context)
+        self._idle_positions = IdlePositionKeeper()
         self._known: dict[Key, _KnownRestore] = {}
         self._steps: Mapping[RestoreAction, _Step] = {
             RestoreAction.READ_RECORD: self._read_record,
@@ -88,11 +91,16 @@ class RestoreActions:
         """Drop what is remembered of a cluster's restore."""
         self._known.pop(key, None)
         self._workers.forget(key)
+        self._idle_positions.forget(key)
 
     def forget_record(self, key: Key) -> RestoreRecord | None:
         """Have the record read again, as after any error. Returns it, if the restore has begun."""
         known = self._known.pop(key, None)
         return known.record if known else None
+
+    async def withdraw_unused_key(self, cluster: Cluster) -> None:
+        """Delete the workers' copy of the root key if they have ended, as after any error."""
+        await self._workers.withdraw_unused_key(cluster)
 
     async def advance(self, current: RestorePass, state: RestoreState) -> RestoreReport:
         """Take all steps that are possible now, from the ``state`` that the status has."""
@@ -156,7 +164,9 @@ class RestoreActions:
         if find_state_of_copy(known.record.plan, known.positions) is RestoreState.LOST:
             # The coordinator may still be loading.
             known.positions = await read_positions(current.admin, current.run_name, require_stable=True)
-        return find_state_of_copy(known.record.plan, known.positions)
+        if (state := find_state_of_copy(known.record.plan, known.positions)) is not RestoreState.LOST:
+            await self._idle_positions.keep_alive(current, known.record.plan, known.positions)
+        return state
 
     async def _copy(self, current: RestorePass) -> RestoreReport:
         known, spec, now = self._known[current.cluster.key], current.restore_from, self._context.clock()
@@ -190,6 +200,8 @@ class RestoreActions:
             if (lacking := consent.ask_for_further_holes(current.restore_from, record.plan, positions)) is not None:
                 return reports.report_missing_consent(record.status, record.plan, positions, (), lacking)
         warnings = await finish_restore(current, record, existing, positions)
+        if not is_abandoned:
+            warnings += await warn_of_lost_exactness(current, record.plan, positions)
         now = self._context.clock()
         result = reports.report_result(record.status, record.plan, positions, warnings, now, is_abandoned=is_abandoned)
         await audit_restore_end(current, record, result)
@@ -197,7 +209,6 @@ class RestoreActions:
 
     async def _show_lost(self, current: RestorePass) -> RestoreReport:
         known = self._known[current.cluster.key]
-        await self._workers.withdraw_unused_key(current)
         lost = sorted(map(str, known.record.plan.ranges.keys() - known.positions.keys()))
         raise block_restore(
             f"the workers' positions in {join_some(lost)} are gone: somebody deleted the topic or group"

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Final
 
-from sluice.api.objects import Key
+from sluice.api.objects import Cluster, Key
 from sluice.api.pods import WorkerPodTemplate
 from sluice.api.replay_progress import ReplayOutage
 from sluice.api.resources import LEAST_WORKER_MEMORY, USUAL_WORKER_RESOURCES, WorkerResources, parse_quantity
@@ -36,6 +36,7 @@ from sluice.plan.restore.targets import BATCH_LIMIT
 from sluice.plan.text import format_count
 from sluice.plan.workers.pods import worker_state
 from sluice.worker.assignment import ArchiveReading, Assignment, KafkaAccess, Slice, TopicRoute, WorkerLimits
+from sluice.worker.compressed_assignment import compress_assignment
 from sluice.worker.pace.rate import Rates
 from sluice.worker.restore.options import RestoreOptions
 
@@ -70,11 +71,18 @@ def build_assignment(
     )
 
 
+def encode_assignment(assignment: Assignment) -> str:
+    """The workers' file. Release 0.3.0 can't read a compressed one, and began no restore that needs that."""
+    text = assignment.to_json()
+    return text if len(text) <= _LARGEST_ASSIGNMENT else compress_assignment(text)
+
+
 def require_room(plan: RestorePlan) -> None:
     """Raise `UserError` if the workers' assignment won't fit into a ConfigMap."""
-    ids = {topic.name: topic.source_id for topic in plan.topics}
+    # The new ids will be as random as these, and no repetition that compression could remove.
+    ids = {topic.name: topic.source_id[::-1] for topic in plan.topics}
     sample = build_assignment(plan, "", "", KafkaAccess(()), ids, dict.fromkeys(ids, 2**30))
-    if len(sample.to_json()) > _LARGEST_ASSIGNMENT:
+    if len(encode_assignment(sample)) > _LARGEST_ASSIGNMENT:
         raise block_restore(
             f"one restore can't copy {format_count(len(sample.routes), 'topic')} with"
             f" {format_count(len(sample.slices), 'partition')}."
@@ -157,7 +165,6 @@ class RestoreWorkers:
             prepared = self._prepared[key] = await self._prepare(current, record, workers)
         state = await self._jobs.observe(workers, prepared.work)
         if state.failure is not None:
-            await self._access.withdraw(workers.objects)
             cause, *remedies = state.failure[1].rstrip(".").split(". ")
             why = ". ".join([cause, *(remedy for remedy in remedies if "ReplayJob" not in remedy)])
             raise block_restore(
@@ -178,9 +185,9 @@ class RestoreWorkers:
         await self._access.withdraw(objects)
         await delete_worker_job(self._context.kube, objects)
 
-    async def withdraw_unused_key(self, current: RestorePass) -> None:
+    async def withdraw_unused_key(self, cluster: Cluster) -> None:
         """Delete the copy of the root key, unless workers may still run."""
-        objects = RESTORE_WORKERS.objects(current.cluster)
+        objects = RESTORE_WORKERS.objects(cluster)
         job = await find_worker_job(self._context.kube, objects)
         if job is None or worker_state(job, ()).failure is not None or job.get("status", {}).get("completionTime"):
             await self._access.withdraw(objects)
@@ -220,7 +227,7 @@ class RestoreWorkers:
         name = f"{current.cluster.namespace}/{current.cluster.name}"
         assignment = build_assignment(record.plan, name, current.run_name, routes.target, record.topic_ids, limits)
         shards = len({one.shard for one in assignment.slices})
-        return _PreparedWorkers(WorkerPlan(assignment.to_json(), shards, _EPOCH), granted.renew_at, configs)
+        return _PreparedWorkers(WorkerPlan(encode_assignment(assignment), shards, _EPOCH), granted.renew_at, configs)
 
     async def _remove_workers_with_grants(self, workers: WorkerSet) -> None:
         """Delete what release 0.3.0 has made for a restore that it began. New workers continue at its positions."""

@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from sluice.archive.catalog import Catalog
-from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.errors import ArchiveError, DamagedArchiveError
 from sluice.archive.points import assess_topic
-from sluice.engine.restore.step import JOURNAL
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.engine.restore.step import JOURNAL, RestorePass
+from sluice.engine.runtime.errors import WaitingError
 from sluice.plan.archive.commits import GapCause, TopicAtPoint
 from sluice.plan.restore import consent
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage, choose_topics, list_holes
+from sluice.plan.restore.progress import Positions
 from sluice.plan.restore.sizes import ArchivedBytes
+from sluice.plan.text import name_items
+
+_TOPICS_AT_ONCE: Final = 20
 
 
 async def read_coverage(catalog: Catalog, chosen: NumberedPoint, newest: NumberedPoint) -> dict[str, TopicCoverage]:
     """The coverage of each topic that a restore of the ``chosen`` point has, by topic id."""
     return {
         topic.topic_id: await _read_topic(catalog, topic, newest.commit if topic.name in JOURNAL else chosen.commit)
-        for topic in choose_topics(chosen.point, newest.point, JOURNAL)
+        async for topic in iterate_cooperatively(choose_topics(chosen.point, newest.point, JOURNAL), _TOPICS_AT_ONCE)
     }
 
 
@@ -43,6 +50,38 @@ async def _read_topic(catalog: Catalog, topic: TopicAtPoint, commit: int) -> Top
         damaged=found.damaged,
         is_exact=found.is_exact,
     )
+
+
+async def warn_of_lost_exactness(current: RestorePass, plan: RestorePlan, positions: Positions) -> list[str]:
+    """A warning about compacted topics that the plan took for exact, and that workers may have read from a later base.
+
+    They do so once the first copy has expired or is found damaged, and then no offset is missing. Topics that lack
+    offsets have another warning. The restore has all its records, so it doesn't wait for the bucket.
+    """
+    lacking = {place.topic for place, one in positions.items() if one.counts.invalid or one.counts.expired}
+    compacted = [topic for topic in plan.topics if (topic.is_compacted or topic.was_compacted) and not topic.is_journal]
+    if not (topics := [topic for topic in compacted if topic.is_exact and topic.name not in lacking]):
+        return []
+    archives, spec, inexact = current.context.archives, current.restore_from, []
+    try:
+        archive = archives.find(current.cluster.namespace, spec.archive.name)
+        catalog = (await archives.open(archive, consent.list_allowed_objects(spec))).catalog
+        async for topic in iterate_cooperatively(topics, _TOPICS_AT_ONCE):
+            at_point = TopicAtPoint(topic.source_id, topic.name, topic.replicas, topic.config, topic.starts, topic.ends)
+            if not (await assess_topic(catalog, plan.commit, at_point)).is_exact:
+                inexact.append(topic.name)
+    except (ArchiveError, WaitingError) as error:
+        named = name_items("topic", [topic.name for topic in topics])
+        return [f"Sluice couldn't check that the archive still has an exact copy of the compacted {named}: {error}"]
+    if not inexact:
+        return []
+    return [
+        (
+            f"since the restore was planned, the archive has lost its exact copy of the compacted"
+            f" {name_items('topic', inexact)}, by expiry or damage. If workers read it after that, keys that changed"
+            " near or after the point may be missing, have an older value, or be back after their deletion"
+        )
+    ]
 
 
 async def find_entry_for_holes(catalog: Catalog, plan: RestorePlan, known: Sequence[str]) -> str:

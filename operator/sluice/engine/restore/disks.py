@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import timedelta
 
+from sluice.api.reasons import Reason
 from sluice.engine.restore.step import RestorePass
+from sluice.engine.runtime.errors import WaitingError
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import LogDir, TopicDescription
 from sluice.plan.restore.frozen_plan import RestorePlan
@@ -14,12 +16,23 @@ from sluice.plan.restore.targets import count_replicas
 
 
 async def check_room(current: RestorePass, plan: RestorePlan, existing: Mapping[str, TopicDescription]) -> RoomVerdict:
-    """Whether a plan fits. Its topics that are ``existing`` keep their replicas."""
+    """Whether a plan fits. Its topics that are ``existing`` keep their replicas.
+
+    Raises:
+        WaitingError: only some brokers answer, as while they restart with larger disks.
+    """
     brokers = [broker.id for broker in (await current.admin.describe_cluster()).active_brokers]
     replicas = {topic.name: count_replicas(topic, len(brokers)) for topic in plan.topics}
     replicas |= {name: topic.replication_factor for name, topic in existing.items()}
     external = current.cluster.spec.external is not None
-    return judge_room(plan, replicas, brokers, await _read_disks(current), external=external)
+    disks = await _read_disks(current)
+    if disks and (silent := sorted(set(brokers) - {disk.broker for disk in disks})):
+        message = (
+            f"broker {silent[0]} doesn't answer, so Sluice can't check that the restore fits. It begins by itself when"
+            " all brokers have reported their disks"
+        )
+        raise WaitingError(Reason.KAFKA_UNREACHABLE, message)
+    return judge_room(plan, replicas, brokers, disks, external=external)
 
 
 async def check_room_left(current: RestorePass, plan: RestorePlan, waited: timedelta) -> RoomWait | None:

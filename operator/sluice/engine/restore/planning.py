@@ -24,7 +24,7 @@ from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, decide_approval
 from sluice.plan.archive.commits import ArchiveCommit
-from sluice.plan.archive.following import is_restorable
+from sluice.plan.archive.following import find_compacted_topics, is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
@@ -149,7 +149,7 @@ async def _find_points(
         raise block_restore(
             f"{archive.key} has no restore point. Check its spec.storage, or remove spec.restoreFrom to begin empty"
         )
-    latest = NumberedPoint(newest.number, newest.point)
+    latest = NumberedPoint(newest.number, newest.point, find_compacted_topics(newest))
     if spec.time is None or time_ms is None:
         return latest, latest
     chosen = newest if time_ms >= newest.point.time_ms else await catalog.find_point(time_ms)
@@ -158,7 +158,7 @@ async def _find_points(
             f"{archive.key} has no restore point at or before {format_time(to_utc(spec.time))}. Set a later"
             f" spec.restoreFrom.time, or remove it to restore the newest point, of {format_ms(newest.point.time_ms)}"
         )
-    return NumberedPoint(chosen.number, chosen.point), latest
+    return NumberedPoint(chosen.number, chosen.point, find_compacted_topics(chosen)), latest
 
 
 def _warn_of_archive(

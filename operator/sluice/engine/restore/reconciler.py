@@ -35,6 +35,8 @@ from sluice.plan.restore.states import (
 )
 
 _AGAIN_SECONDS: Final = 3.0
+_PLAN_AGAIN_SECONDS: Final = 15.0
+"""While a plan waits for room, consent or approval. A plan of thousands of partitions takes a second to make."""
 _NO_KAFKA: Final = (Reason.KAFKA_UNREACHABLE, Reason.CREATING_NODES)
 _PASSING: Final = (Reason.BUCKET_UNREACHABLE, Reason.KEY_MANAGER_UNREACHABLE)
 _WAYS_OUT: Final = (
@@ -62,7 +64,10 @@ class ClusterRestores:
         cluster = self._context.index.resource(key)
         if cluster is None or not waits_for_restore(cluster):
             return outcome
-        return Outcome(min(outcome.requeue_after or _AGAIN_SECONDS, _AGAIN_SECONDS))
+        restore = cluster.status.restore
+        has_waiting_plan = restore is not None and restore.commit is not None and restore.start_time is None
+        seconds = _PLAN_AGAIN_SECONDS if has_waiting_plan else _AGAIN_SECONDS
+        return Outcome(min(outcome.requeue_after or seconds, seconds))
 
     async def add_restore(self, cluster: Cluster, status: MessagingClusterStatus) -> MessagingClusterStatus:
         """Take the next steps of a cluster's restore. Returns its new ``status``, which isn't ready until the end."""
@@ -105,6 +110,9 @@ class ClusterRestores:
                 reason, message = _explain_error(error)
                 stalled = isinstance(error, UserError | KafkaRefusedError | ArchiveError) and reason not in _PASSING
                 record = self._actions.forget_record(cluster.key)
+                has_begun = record is not None or (before is not None and before.phase is RestorePhase.RUNNING)
+                if has_begun and reason is not Reason.WORKERS_NOT_STARTED:  # else the next pass would create it again
+                    await self._actions.withdraw_unused_key(cluster)
                 if record is not None and (before is None or before.phase is not RestorePhase.RUNNING):
                     restore = record.status
                 if record is not None and (stalled or reason in _PASSING):

@@ -103,11 +103,14 @@ def ask_for_damage(spec: RestoreFrom, positions: Positions) -> MissingConsent | 
     if not stopped:
         return None
     names = sorted(set(stopped.values()))
+    # A day has thousands of packs, and a partition notices only one at a time.
+    days = sorted({json.dumps(f"{name.rpartition('/')[0]}/") for name in names if name.startswith("packs/")})
+    for_days = f". To allow all damaged packs of a day at once, add {join_some(days)} instead" if days else ""
     return MissingConsent(
         names[:_MOST_LISTED],
         f"the archive's {name_items('object', names, 'are')} missing or damaged, so the restore of"
         f" {describe_partitions(sorted(stopped))} waits. Put {'it' if len(names) == 1 else 'them'} back from a copy of"
-        f" the bucket, or restore all other records: {_ask_for(names)}",
+        f" the bucket, or restore all other records: {_ask_for(names)}{for_days}",
     )
 
 

@@ -33,10 +33,11 @@ CAVEAT: Final = (
 
 
 class NumberedPoint(NamedTuple):
-    """A restore point, and the number of the commit that has it."""
+    """A restore point, the number of the commit that has it, and the ids of topics that were ``compacted`` by then."""
 
     commit: int
     point: RestorePoint
+    compacted: Collection[str] = ()
 
 
 class ArchiveHole(NamedTuple):
@@ -73,7 +74,8 @@ class RestoredTopic:
 
     ``later_ids`` are its ids before and after other restores. Records of restores store the field by this name.
     ``sizes`` are the bytes that its partitions will have, and ``archived_bytes`` those that workers read for it.
-    Plans of release 0.3.0 have neither.
+    ``was_compacted``: Kafka had compacted it at some time, also by its brokers' default or before a hold.
+    ``is_exact`` is as in `TopicCoverage`. Plans of release 0.3.0 have none of these.
     """
 
     name: str
@@ -88,6 +90,8 @@ class RestoredTopic:
     sizes: Sequence[int] = ()
     is_size_estimated: bool = False
     archived_bytes: int = 0
+    was_compacted: bool = False
+    is_exact: bool = True
 
     @property
     def size(self) -> int:
@@ -237,6 +241,8 @@ def make_restore_plan(
                 coverage[topic.topic_id].oldest_ms,
                 topic.name in journal,
                 other_ids.get(topic.topic_id, ()),
+                was_compacted=topic.topic_id in chosen.compacted,
+                is_exact=coverage[topic.topic_id].is_exact,
             ),
             topic,
             coverage[topic.topic_id].archived,
@@ -303,9 +309,9 @@ def describe_holes(holes: Iterable[ArchiveHole]) -> str:
 def _add_sizes(
     topic: RestoredTopic, at_point: TopicAtPoint, archived: Mapping[int, ArchivedBytes], *, is_held: bool
 ) -> RestoredTopic:
-    sizes, is_estimated = expect_sizes(
-        at_point, archived, is_compacted=topic.is_compacted and not is_held, was_tiered=topic.had_tiered_storage
-    )
+    is_compacted = topic.is_compacted and not is_held
+    had_less_on_disk = topic.had_tiered_storage or (topic.was_compacted and not is_compacted)
+    sizes, is_estimated = expect_sizes(at_point, archived, is_compacted=is_compacted, had_less_on_disk=had_less_on_disk)
     archived_bytes = sum(one.size for one in archived.values())
     return replace(topic, sizes=sizes, is_size_estimated=is_estimated, archived_bytes=archived_bytes)
 

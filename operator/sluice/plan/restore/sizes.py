@@ -26,14 +26,15 @@ class ExpectedSizes(NamedTuple):
 
 
 def expect_sizes(
-    topic: TopicAtPoint, archived: Mapping[int, ArchivedBytes], *, is_compacted: bool, was_tiered: bool
+    topic: TopicAtPoint, archived: Mapping[int, ArchivedBytes], *, is_compacted: bool, had_less_on_disk: bool
 ) -> ExpectedSizes:
     """The sizes of a topic's partitions after a restore. ``archived`` has those with records, by number.
 
     The archive has a compacted topic's whole history, of which workers leave out superseded records. Kafka's size
-    includes aborted records, and deleted ones in the oldest segment, but none that are only in tiered storage.
+    includes aborted records, and deleted ones in the oldest segment. It is no limit if Kafka ``had_less_on_disk`` than
+    is restored: records were only in tiered storage, or the cleaner had removed some that workers don't leave out.
     """
-    in_kafka = () if was_tiered else topic.sizes
+    in_kafka = () if had_less_on_disk else topic.sizes
     sizes, is_estimated = [], False
     for number in range(len(topic.ends)):
         size, is_exact = archived.get(number, (0, True))

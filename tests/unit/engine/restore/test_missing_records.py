@@ -148,6 +148,7 @@ async def store_as_release_0_3(world):
     del document["added_to_status"], document["plan"]["holes"], document["plan"]["has_tiered_storage"]
     for topic in document["plan"]["topics"]:
         del topic["sizes"], topic["is_size_estimated"], topic["archived_bytes"]
+        del topic["was_compacted"], topic["is_exact"]
     await records.write(restore_record.decode_record(json.dumps(document).encode()))
     await restart_operator(world)
 
