@@ -75,7 +75,11 @@ async def test_a_restore_that_waits_for_longer_than_kafka_keeps_offsets_goes_on(
     for job in world.find_keys("Job"):
         world.delete(job)
     restore = await advance(world)
-    assert (restore["phase"], restore["records"], read_values(world, "orders", 1)) == ("Completed", 5, [b"2", b"3", b"4"])
+    assert (restore["phase"], restore["records"], read_values(world, "orders", 1)) == (
+        "Completed",
+        5,
+        [b"2", b"3", b"4"],
+    )
     assert read_unconsumed(world.kafka, "billing") == {("orders", 0): [b"1"], ("orders", 1): [b"3", b"4"]}
 
 
@@ -124,7 +128,9 @@ async def test_the_result_names_a_compacted_topic_whose_exact_copy_has_expired_m
     restore = await advance(world)
 
     assert (restore["phase"], read_pairs(world)) == ("Completed", [B1] if expires else [A1, B1])
-    assert ["lost its exact copy of the compacted topic state" in one for one in restore["warnings"]] == [True] * expires
+    assert ["lost its exact copy of the compacted topic state" in one for one in restore["warnings"]] == [
+        True
+    ] * expires
 
 
 @story
@@ -207,7 +213,9 @@ def make_large_plan(topics, groups):
     for number in range(topics):
         starts = [chance.randrange(10**9, 10**10) for _ in range(10)]
         ends = [start + chance.randrange(10**6, 10**8) for start in starts]
-        restored.append(RestoredTopic(f"shop.orders.events-{number}.v1", chance.randbytes(11).hex(), 3, {}, starts, ends))
+        restored.append(
+            RestoredTopic(f"shop.orders.events-{number}.v1", chance.randbytes(11).hex(), 3, {}, starts, ends)
+        )
     offsets = {
         f"group-{group}": {t.name: {n: end - chance.randrange(10**4) for n, end in enumerate(t.ends)} for t in restored}
         for group in range(groups)
