@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
-from sluice.archive.chain import AmendmentChain, CommitChain, find_named_commit
+from sluice.archive.chain import AmendmentChain, CommitChain, find_named_commit, parse_commit_name
 from sluice.archive.chunk_walk import ChunkWalk, has_chunk, may_share_chunks
 from sluice.archive.commit_tree import CommitTree, explain_lost_commit
 from sluice.archive.compaction import CompactionHistory
@@ -87,6 +87,10 @@ class Catalog:
         self, store: ObjectStore, archive_id: str, read_index_keys: Callable[[], Awaitable[Mapping[int, bytes]]]
     ) -> None:
         self.head: ArchiveCommit | None = None
+        self.last_given_up = 0
+        """The commits up to this one count as expired, since some of them are lost."""
+        self._narrowed = Amendments(), Amendments()
+        """The stored amendments, and the same without those commits."""
         self.commit_chain = CommitChain(store, archive_id, {})
         self.amendment_chain = AmendmentChain(store, archive_id, {})
         self.tree = CommitTree(self.commit_chain)
@@ -100,7 +104,12 @@ class Catalog:
     @property
     def amendments(self) -> Amendments:
         """The sum of all amendments."""
-        return self.amendment_chain.amendments
+        stored = self.amendment_chain.amendments
+        if not self.last_given_up:
+            return stored
+        if self._narrowed[0] is not stored:
+            self._narrowed = stored, replace(stored, expiry=stored.expiry.without_commits_to(self.last_given_up))
+        return self._narrowed[1]
 
     @property
     def first_commit(self) -> int:
@@ -113,6 +122,21 @@ class Catalog:
         head = await self.commit_chain.find_head(find_named_commit(await self.refresh_amendments()), thorough=thorough)
         if head and (self.head is None or head.number > self.head.number):
             self.head = head
+
+    async def give_up_lost_commits(self, allowed: Iterable[int]) -> None:
+        """Read as if all commits up to one of ``allowed`` had expired, if one of them is lost and blocks all reading.
+
+        Commits that are older than ``keep`` have no lock, so whoever may delete could otherwise make a locked archive
+        unreadable. Nothing is stored, so never write through such a catalog.
+        """
+        for number in sorted(allowed):
+            try:
+                await self._add_up(None)
+                return
+            except DamagedArchiveError as error:
+                lost = parse_commit_name(getattr(error.__cause__, "name", ""))
+            if lost is not None and self.head is not None and lost <= number < self.head.point_commit:
+                self.last_given_up, self._narrowed = number, (Amendments(), Amendments())
 
     async def amend(self, amendment: Amendment) -> None:
         """Add an amendment, unless the archive has it. Raises `NameTakenError` if another process got in between."""
@@ -386,9 +410,17 @@ class Catalog:
                 await self.tree.add_up(total, blocks, _UnexpiredTopics(expiry, first))
             except DamagedArchiveError as error:
                 if self.head is not None and last >= self.head.point_commit:
-                    raise explain_lost_commit(error) from error
+                    raise explain_lost_commit(error, await self._find_last_lost(error.name, self.head)) from error
                 raise
         return total
+
+    async def _find_last_lost(self, name: str, head: ArchiveCommit) -> int | None:
+        """The last of the commits that are lost from the one of this name on, if the newest point comes after it."""
+        if (lost := parse_commit_name(name)) is None:
+            return None
+        following = await self.commit_chain.objects.store.list("commits", after=name, limit=1, hidden=True)
+        last = max([lost, *(number - 1 for number in map(parse_commit_name, following) if number)])
+        return last if last < head.point_commit else None
 
     async def _search(
         self, ranges: OffsetRanges, fits: Callable[[Chunk | ChunkRun], bool], *, backwards: bool

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Container, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -27,6 +28,11 @@ _LOOK_AHEAD: Final = (2, 3, 4, 8)
 def commit_name(number: int) -> str:
     """The name of a commit's object."""
     return f"commits/{number:020}"
+
+
+def parse_commit_name(name: str) -> int | None:
+    """The number of a commit's object; None for any other name."""
+    return int(name[-20:]) if re.fullmatch(r"commits/\d{20}", name, re.ASCII) else None
 
 
 def amendment_name(number: int) -> str:

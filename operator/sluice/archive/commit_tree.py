@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Container, Iterable
 from contextlib import suppress
 from typing import Final
 
-from sluice.archive.chain import CommitChain
+from sluice.archive.chain import CommitChain, commit_name
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, NameTakenError
 from sluice.archive.sealing import Document, parsing
 from sluice.archive.summaries import CommitBlock, CommitSummary, decode_summary, encode_summary, summarize_commit
@@ -21,12 +21,16 @@ _ENTRY_BYTES: Final = 300
 _GETS_AT_ONCE: Final = 16
 
 
-def explain_lost_commit(error: DamagedArchiveError) -> DamagedArchiveError:
-    """The error for a commit that no summary stands in for, so that nothing after it can be read."""
+def explain_lost_commit(error: DamagedArchiveError, last_lost: int | None = None) -> DamagedArchiveError:
+    """The error for a commit that no summary stands in for. A restore point follows the commit ``last_lost``."""
+    later = last_lost and (
+        f"To restore or read only what was archived later, name {commit_name(last_lost)} in"
+        " spec.restoreFrom.allowMissing or --allow-missing. That is enough if the lost commits are older than keep. "
+    )
     return DamagedArchiveError(
-        f"{error}. If no copy has it, only what was archived before it can be read. To get that, copy the prefix to"
-        " another one, without the commits and summaries from that number on, and apply the Archive again with that"
-        " URL. The copy lacks all that was archived later, so keep the original"
+        f"{error}. If no copy has it, the archive can't be read as a whole. {later or ''}To get only what was archived"
+        " before it, copy the prefix to another one, without the commits and summaries from that number on, and apply"
+        " the Archive again with that URL. The copy lacks all that was archived later, so keep the original"
     )
 
 

@@ -6,11 +6,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
 from sluice.archive.catalog import Catalog, OffsetRanges
+from sluice.archive.chain import commit_name, parse_commit_name
 from sluice.archive.erased_keys import remove_erased
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, ForeignBucketError
 from sluice.archive.identity import IDENTITY_NAME, ArchiveIdentity, create_identity, read_identity
 from sluice.archive.keyrings import Keyrings
-from sluice.archive.left_out_objects import leave_out, select_numbered
+from sluice.archive.left_out_objects import describe_left_out, leave_out, select_numbered
 from sluice.archive.packs import describe_chunk, open_chunk
 from sluice.archive.root_keys import RootKey
 from sluice.archive.sealing import SealedObjects
@@ -48,7 +49,8 @@ class ArchiveRepository:
         """Open an existing archive, writing nothing. Without ``refresh``, only its identity is read.
 
         Of the objects that ``damaged`` names, the keyrings, commits, amendments and summaries that don't decrypt are
-        left out. Then the archive can only be read.
+        left out, and so are all commits up to a named one if a loss among them blocks all reading. Then the archive
+        can only be read.
         """
         if (identity := await read_identity(store)) is None:
             raise ForeignBucketError(
@@ -57,8 +59,10 @@ class ArchiveRepository:
         repository = cls(identity, store, Keyrings(store, identity.archive_id, root_key, clock))
         if named := select_numbered(damaged):
             repository = await repository._leave_out_damaged(named)
-        if refresh:
+        commits = [number for number in map(parse_commit_name, named) if number]
+        if refresh or commits:
             await repository.catalog.refresh()
+            await repository.catalog.give_up_lost_commits(commits)
         return repository
 
     @classmethod
@@ -68,6 +72,12 @@ class ArchiveRepository:
         """Create an archive in a bucket that `check_bucket` has accepted, or complete and open the one there."""
         await Keyrings(store, (await create_identity(store)).archive_id, root_key, clock).create()
         return await cls.open(store, root_key, clock)
+
+    def describe_losses(self) -> list[str]:
+        """A warning for each part that it was opened without."""
+        last = self.catalog.last_given_up
+        given_up = f"some commits are lost, so all records in the commits up to {commit_name(last)} count as expired"
+        return [*map(describe_left_out, self.left_out), *([given_up] if last else [])]
 
     def without(self, *names: str) -> ArchiveRepository:
         """The archive as if it lacked these objects, for reading only. Its catalog isn't read yet."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from sluice.archive.errors import ArchiveError
-from sluice.archive.left_out_objects import describe_left_out, select_numbered
+from sluice.archive.left_out_objects import select_numbered
 from sluice.archive.maintenance import describe_verification
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, SecretRootKey, VaultAddress, VaultRootKey
@@ -48,9 +48,9 @@ def run_on_bucket(url: str, flags: BucketFlags, work: BucketWork, damaged: Seque
     async def open_and_work() -> int:
         address, root_key = _build_address(url, flags), _build_root_key(flags)
         repository = await ArchiveRepository.open(open_store(address), root_key, refresh=False, damaged=damaged)
-        for name in repository.left_out:
-            print_note(describe_left_out(name))
-        return await work(repository) or (INCOMPLETE if repository.left_out else 0)
+        for loss in (losses := repository.describe_losses()):
+            print_note(loss)
+        return await work(repository) or (INCOMPLETE if losses else 0)
 
     if others := sorted({*damaged} - select_numbered(damaged)):
         fail(f"--allow-missing {others[0]} names no keyring, commit, amendment or summary: copy the error's name", 2)

@@ -8,13 +8,14 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.archive import ArchiveStatus
 from sluice.api.archive_locks import CleanedDays
 from sluice.api.objects import Key
 from sluice.archive.errors import BucketRefusedError
 from sluice.archive.expired_objects import delete_expired
 from sluice.archive.expired_packs import CleanedDay, PackDeletion
 from sluice.engine.archive.scan import ArchiveScan
-from sluice.plan.archive.expiry import add_days, list_days
+from sluice.plan.archive.expiry import EXPIRY_EVERY, add_days, list_days
 from sluice.plan.archive.health import read_time
 from sluice.plan.times import format_ms, format_time
 
@@ -53,7 +54,7 @@ class DailyDeletions:
         if now - expired_at < _GRACE or archive.status.rewriting:
             if known is not None and known.requests is not None:
                 known.after = None
-            return known.left if known else ""
+            return _explain_long_rewrite(archive.status, now) or (known.left if known else "")
         if known is None or known.after != after:
             packs = PackDeletion(format_time(expired_at), _read_days(archive.status.cleaned_days))
             known = _Deletion(after, packs, delete_expired(scan.repository, packs), left=known.left if known else "")
@@ -63,6 +64,19 @@ class DailyDeletions:
             await scan.store({"cleanedDays": [days.manifest() for days in _join_days(known.packs.days)] or None})
         self._deletions[archive.key] = known
         return known.left
+
+
+def _explain_long_rewrite(status: ArchiveStatus, now: datetime) -> str:
+    """The message for a Job that has kept the deletion waiting for a day; else empty."""
+    is_erasure = status.rewriting == "erase"
+    state = status.erasures if is_erasure else status.key_replacement
+    since, condition = state.after if state else None, "ErasuresComplete" if is_erasure else "KeysReplaced"
+    if status.rewriting is None or since is None or now - since < EXPIRY_EVERY:
+        return ""
+    return (
+        "expired records and their keys stay until a Job has written days again, which was due at"
+        f" {format_time(since)}: see the condition {condition}"
+    )
 
 
 async def _continue(deletion: _Deletion, requests: AsyncGenerator[int | None]) -> None:

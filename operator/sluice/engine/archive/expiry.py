@@ -99,10 +99,6 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     now, head = context.archives.read_clock_ms(), catalog.head
     if head is None or (last := await find_last_old_commit(catalog, now - milliseconds(keep), now)) is None:
         return ""
-    for body in context.index.list("MessagingCluster"):
-        restore = (body.get("status") or {}).get("restore") or {}
-        if (restore.get("archiveId"), restore.get("phase")) == (archive_id, RestorePhase.RUNNING):
-            return f"nothing expires while {key_of(body)} is being restored from the archive"
     if (point := await catalog.find_point()) is None or abs(now - head.time_ms) > DAY_MS:
         return "nothing expires while the writer takes no restore points, or has another time: see the condition Ready"
     first = max(min(last.number + 1, point.number), catalog.amendments.expiry.first_commit)
@@ -113,7 +109,11 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     names = {topic.topic_id: topic.name for topic in await catalog.topics() if topic.first_commit < first}
     for_points = await find_commits_for_points(scan, keep, first)
     await require_unchanged(context, scan.archive)
-    held = await find_held_topics(scan)  # last, so that no new hold is missed
+    held = await find_held_topics(scan)  # last, so that no new hold, restore or replay is missed
+    for body in context.index.list("MessagingCluster"):
+        restore = (body.get("status") or {}).get("restore") or {}
+        if (restore.get("archiveId"), restore.get("phase")) == (archive_id, RestorePhase.RUNNING):
+            return f"nothing expires while {key_of(body)} is being restored from the archive"
     replayed = find_replayed_topics(context.index.list("ReplayJob"), archive_id)
     reasons |= {topic_id: f"{job} reads them" for topic_id, job in replayed.items()}
     reasons |= {topic_id: f"{by} keeps them" for topic_id, by in held.items()}

@@ -27,17 +27,20 @@ async def find_commits_for_points(scan: ArchiveScan, keep: str, first_commit: in
 
 
 async def _read_longest_in_kafka(scan: ArchiveScan, first_commit: int) -> dict[str, float]:
-    """By id, how long Kafka keeps a record of each topic that it still has: now, or at the oldest point if longer."""
+    """By id, how long Kafka keeps a record of each topic: now, or at the oldest point if longer.
+
+    For a topic that is gone, the point has its own settings. These include all that a class with ``atMost`` sets.
+    """
     commit = await scan.repository.catalog.find_next_point(first_commit)
-    topics = [
-        t for t in (commit.point.topics if commit and commit.point else ()) if t.topic_id in scan.selection.all_ids
-    ]
-    configs = (await scan.admin.each_topic_config({topic.name: LIFETIME_KEYS for topic in topics})).found
+    topics = commit.point.topics if commit and commit.point else ()
+    live = {topic.topic_id: topic.name for topic in topics if topic.topic_id in scan.selection.all_ids}
+    configs = (await scan.admin.each_topic_config(dict.fromkeys(live.values(), LIFETIME_KEYS))).found
     longest = {}
     for topic in topics:
-        present = {key: entry.value for key, entry in configs.get(topic.name, {}).items()}
-        both = present, {**present, **topic.config}
-        longest[topic.topic_id] = max(record_lifetime(config, DeletionDelays()).longest for config in both)
+        present = {key: entry.value for key, entry in configs.get(live.get(topic.topic_id, ""), {}).items()}
+        then = {**present, **topic.config}
+        known = (present, then) if topic.topic_id in live else (then,)
+        longest[topic.topic_id] = max(record_lifetime(config, DeletionDelays()).longest for config in known)
     return longest
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
@@ -15,6 +14,7 @@ from sluice.api.retention_hold import RetentionHoldSpec
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.archive.errors import ArchiveError
 from sluice.engine.hold.observation import HoldObservation
+from sluice.engine.runtime.archives import NoArchiveError
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.reconciler import Context
@@ -65,7 +65,12 @@ async def check_hold_topics(context: Context, spec: RetentionHoldSpec, namespace
         await asyncio.sleep(_CATCH_UP_SECONDS)
     if unknown := _names_without_topic(context.index, cluster, missing):
         remedy = "set spec.topics to the topics' names in Kafka, or create the topic first"
-        if unknown <= await _list_archived_names(context, cluster):
+        archived, has_read_all = await _list_archived_names(context, cluster)
+        if not has_read_all and not unknown <= archived and unknown == set(spec.topics):
+            doubt = "Sluice can't read the cluster's Archives now, so check the names with `archive show`"
+            message = f"{describe_absent_topics(unknown, cluster)}, so {_ONLY_ARCHIVES}. {doubt}"
+            return HoldVerdict(message, refused=False)
+        if unknown <= archived:
             if unknown == set(spec.topics):
                 return HoldVerdict(f"{describe_absent_topics(unknown, cluster)}, so {_ONLY_ARCHIVES}", refused=False)
             remedy = "name topics that only an Archive has in a RetentionHold of their own"
@@ -75,15 +80,19 @@ async def check_hold_topics(context: Context, spec: RetentionHoldSpec, namespace
     )
 
 
-async def _list_archived_names(context: Context, cluster: Key) -> set[str]:
-    """The names of the topics in those of a cluster's Archives that can be read in time."""
-    names = set[str]()
-    with suppress(WaitingError, TimeoutError, KubeError):
+async def _list_archived_names(context: Context, cluster: Key) -> tuple[set[str], bool]:
+    """The names of the topics in those of a cluster's Archives that can be read in time, and whether all can."""
+    names, has_read_all = set[str](), True
+    try:
         async with asyncio.timeout(_ASK_SECONDS):
             for archive in context.archives.of_cluster(cluster):
-                with suppress(ArchiveError):
+                try:
                     names |= {topic.name for topic in await (await context.archives.open(archive)).catalog.topics()}
-    return names
+                except ArchiveError as error:
+                    has_read_all &= isinstance(error, NoArchiveError)
+    except (WaitingError, TimeoutError, KubeError):
+        has_read_all = False
+    return names, has_read_all
 
 
 def _names_without_topic(index: Index, cluster: Key, names: set[str]) -> set[str]:

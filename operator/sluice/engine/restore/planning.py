@@ -11,7 +11,6 @@ from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
-from sluice.archive.left_out_objects import describe_left_out
 from sluice.engine.replay.planning.residency import read_topic_regions
 from sluice.engine.restore.copying import require_room
 from sluice.engine.restore.coverage import find_entry_for_holes, read_coverage
@@ -102,7 +101,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     plan = replace(
         plan,
         warnings=[
-            *map(describe_left_out, repository.left_out),
+            *repository.describe_losses(),
             *plan.warnings,
             *_warn_of_archive(current, archive, catalog.head, coverage),
         ],

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from sluice.plan.archive.commits import DamagedCopy, KeyId, PartitionId
@@ -70,6 +70,12 @@ class ArchiveExpiry:
     def first_commit_of(self, topic_id: str) -> int:
         """The first commit whose chunks of a topic count."""
         return self.kept.get(topic_id, self.first_commit)
+
+    def without_commits_to(self, last: int) -> ArchiveExpiry:
+        """The same expiry, in which no commit up to ``last`` counts for any topic."""
+        first = max(self.first_commit, last + 1)
+        kept = {topic_id: max(its, last + 1) for topic_id, its in self.kept.items() if last + 1 < first}
+        return replace(self, first_commit=first, kept=kept, for_points=self.for_points.intersection(kept))
 
 
 Amendment = NewTimeline | ErasedKey | ReplacedKey | ArchiveExpiry

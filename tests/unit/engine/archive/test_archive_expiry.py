@@ -10,6 +10,7 @@ import pytest
 from sluice.api.retention_hold import RetentionHoldSpec
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.packs import PackBuilder
+from sluice.engine.archive import expiry
 from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.hold.refusal import check_hold_topics
@@ -307,3 +308,44 @@ async def test_the_retention_report_counts_the_time_in_the_archive():
     assert topics["clicks"] == kept
     world.bucket().unreachable = True
     assert (await add_archives(world.context, CLUSTER, facts)).topics["clicks"].longest_ms is None
+
+
+async def test_a_restore_that_begins_while_the_expiry_reads_the_bucket_keeps_everything(monkeypatch):
+    world = await start_archive(keep_days=2)
+    (orders,), _ = await archive_old_records(world, "orders")
+    other = world.put("MessagingCluster", "rehearsal", {"external": {"bootstrapServers": ["b:1"]}})
+    find = expiry.find_commits_for_points
+
+    async def begin_restore(*arguments):
+        restore = {"phase": "Running", "archiveId": world.status(ARCHIVE)["archiveId"]}
+        world.merge(other, {"status": {"restore": restore}})
+        return await find(*arguments)
+
+    monkeypatch.setattr(expiry, "find_commits_for_points", begin_restore)
+    await commit(world)
+    await go_on(world, days=2, hours=1)
+    assert await read_values(world, orders) == [b"old"]
+
+
+async def test_a_hold_on_a_topic_that_kafka_lacks_is_not_refused_while_the_archive_cannot_be_read():
+    world = await start_archive()
+    await archive_old_records(world, "orders")
+    world.bucket().unreachable = True
+    spec = RetentionHoldSpec(cluster_ref={"name": CLUSTER.name}, topics=["orders"], reason="a lawsuit")
+    verdict = await check_hold_topics(world.context, spec, CLUSTER.namespace)
+    assert (verdict.refused, "can't read the cluster's Archives" in verdict.message) == (False, True)
+
+
+async def test_the_status_says_that_nothing_is_deleted_while_the_job_of_an_erasure_never_ends():
+    world = await start_archive(keep_days=1)
+    (orders,), (chunk,) = await archive_old_records(world, "orders")
+    await world.writer.erase(orders, b"key")
+    for hours in (1, *(22, 2) * 6):
+        world.now += timedelta(hours=hours)
+        await commit(world)
+        await world.settle(ARCHIVE)
+    assert await can_open(world, chunk)
+    assert world.condition(ARCHIVE, ON_TIME) == ("False", "ExpiryDelayed")
+    assert "ErasuresComplete" in world.message(ARCHIVE, ON_TIME)
+    await pass_days(world, 1)
+    assert world.condition(ARCHIVE, ON_TIME) == ("True", "Kept")

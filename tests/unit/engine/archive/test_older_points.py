@@ -4,9 +4,12 @@ from datetime import datetime, timedelta
 
 import pytest
 
+from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.points import assess_topic
+from sluice.archive.repository import ArchiveRepository
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import PartitionId
+from tests.support.archives import read_archived
 from tests.unit.engine.archive.aging import (
     ARCHIVE,
     DAY_MS,
@@ -167,3 +170,46 @@ async def test_nothing_stays_for_points_beyond_an_at_most(spec, others_stay):
     assert await read_values(world, visits) == []
     assert await read_values(world, orders) == ([b"old"] if others_stay else [])
     assert read_since(world, "wholeSince") > max(await list_incomplete_points(world))
+
+
+async def test_nothing_stays_for_points_beyond_the_at_most_of_a_topic_that_is_gone_with_its_topic_object():
+    world = await start_archive(keep_days=3)
+    config = {"cleanup.policy": "delete", "retention.ms": str(7 * DAY_MS), "segment.ms": str(DAY_MS)}
+    visits = world.writer.add_topic("visits", config=config | {"message.timestamp.after.max.ms": "3600000"})
+    world.writer.append(visits, 0, [(None, b"old", world.bucket().clock() - 7 * DAY_MS), b"young"])
+    await commit(world)
+    await pass_days(world, 1)
+    world.writer.copy_base(visits, 0, 0, 2)
+    world.writer.starts[visits, 0] = 1
+    await pass_days(world, 5)
+    world.writer.delete_topic(visits)
+    await pass_days(world, 1)
+    assert await read_values(world, visits) == []
+    assert read_since(world, "wholeSince") > max(await list_incomplete_points(world))
+
+
+async def test_with_a_consent_the_newest_point_is_whole_though_all_that_had_no_lock_was_deleted():
+    world = await start_archive(keep_days=3, **LOCKED)
+    await pass_days(world, 8, write_daily(world, world.writer.add_topic("orders"), days_in_kafka=2))
+    bucket = world.bucket()
+    unlocked = [name for name, (first, *_) in bucket.objects.items() if first.locked_until <= bucket.clock()]
+    for name in unlocked:
+        bucket.lose(name)
+    last = max(name for name in unlocked if name.startswith("commits/"))
+    with pytest.raises(DamagedArchiveError, match=f"name {last} in"):
+        await (await open_archive(world)).catalog.topics()
+    repository = await ArchiveRepository.open(bucket.open(), world.root_key, bucket.clock, damaged=[last])
+    newest = await repository.catalog.find_point()
+    (topic,) = newest.point.topics
+    assert not (await assess_topic(repository.catalog, newest.number, topic)).missing
+    assert len(await read_archived(repository, topic.topic_id, 0)) >= topic.ends[0] - topic.starts[0] > 0
+
+
+async def test_a_consent_for_a_lost_commit_gives_up_nothing_once_the_commit_is_back():
+    world = await start_archive()
+    orders = world.writer.add_topic("orders")
+    world.writer.append(orders, 0, [b"old"])
+    name = f"commits/{(await commit(world)).number:020}"
+    await commit(world)
+    repository = await ArchiveRepository.open(world.bucket().open(), world.root_key, damaged=[name])
+    assert (len(await read_archived(repository, orders, 0)), repository.describe_losses()) == (1, [])

@@ -253,3 +253,23 @@ async def test_the_plan_warns_of_damage_that_a_verification_has_found(world):
     await lose_everything(world)
     (warning,) = (await advance(world, 2, workers=False))["warnings"]
     assert warning.startswith("a verification has found damaged objects with records of orders-1")
+
+
+@story
+async def test_the_newest_point_is_restored_without_the_oldest_commits_once_a_consent_names_the_last_of_them(world):
+    await archive_kafka(world)
+    world.kafka.delete_records("orders", 0, 17)
+    world.kafka.delete_records("orders", 1, 2)
+    await archive_more(world, b"c 2")
+    world.kafka.delete_records("orders", 1, 3)
+    lost = [f"commits/{number:020}" for number in range(1, await archive_more(world, b"c 3"))]
+    for name in lost:
+        world.bucket().lose(name)
+    await lose_everything(world)
+    restore = await advance(world, 2)
+    assert (restore["phase"], world.topic_names) == ("Pending", set())
+    assert f"name {lost[-1]} in spec.restoreFrom.allowMissing" in restore["message"]
+    allow(world, lost[-1])
+    restore = await advance(world)
+    assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 3"], []])
+    assert f"up to {lost[-1]}" in restore["warnings"][0]
