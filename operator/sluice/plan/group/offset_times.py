@@ -165,7 +165,9 @@ class Timeline:
         lowest = self._find_unread(max(start, min(positions, default=end)))
         if lowest is not None and lowest < end and self._is_vague(lowest, now_ms):
             return lowest
-        waiting = unread[-1:] or [position for position in standing if position in self._recheck]
+        # The lowest first: its batches also cover the positions close behind it. A reading at one of those would
+        # replace what is known of the lower one, and both lags would change back and forth by a transaction's marker.
+        waiting = unread[-1:] or [position for position in reversed(standing) if position in self._recheck]
         newest = self._find_unread(max((position for position in positions if position != end), default=end))
         if waiting and (newest in (None, end) or self._scans % _STANDING_TURN == 0):
             return waiting[0]
