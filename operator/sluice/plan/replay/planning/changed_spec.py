@@ -312,13 +312,13 @@ def describe_missing(
     own: ReplayHashes, plan: ReplayPlan, left: Iterable[CopiedRange], others: Sequence[EarlierReplay]
 ) -> str:
     """Say whether other replays have copied the ranges that a superseded one ``left``; if not, how to copy them."""
-    # A replay with another selection may have passed over records that this one wants.
+    # A replay with another selection may have passed over records that this one wants, or may still do so.
     known = [run for run in others if run.known and (_is_alike(own, run) or not run.counts.filtered)]
     done = _index_copied(known)
     missing = [part for span in left for part in uncovered_ranges(span, done)]
     if not missing:
         return "the range is complete"
-    pending = index_ranges(span for run in known for span in run.left)
+    pending = index_ranges(span for run in known if _is_alike(own, run) for span in run.left)
     if not any(uncovered_ranges(span, pending) for span in missing):
         return "apply that spec to complete it"
     places = join_some([f"{_name_place(span.place)} from {span.start} to {span.end}" for span in missing], _MOST_NAMED)
