@@ -12,6 +12,7 @@ from tests.simulation.subjects.topics import CUSTOMERS, NAMES, to_topic_key
 _AUDIT = "sluice-replay-audit"
 _KEYS = {"text": b"key 0", "number 9": (9).to_bytes(8), "number 266": (266).to_bytes(8)}
 _WEEK_MS = "604800000"
+_LOWERED = ("min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms")
 
 
 class Request(NamedTuple):
@@ -37,6 +38,7 @@ class Erasures(Subject):
         self._read_ids = set()
         self._calm_since = None
         self._restored_refusals = set()
+        self._was_restored = False
 
     def prepare(self):
         self.simulation.kafka.rolls_every_batch = self.simulation.seed % 2 == 0
@@ -95,6 +97,7 @@ class Erasures(Subject):
     def notice_restore(self, backup_time, with_statuses):
         """A status from a backup has the refusal of that time, until Sluice has a new answer."""
         keys = [key_of(body) for body in self.simulation.kubernetes.peek_all("Erasure")]
+        self._was_restored = True
         self._restored_refusals = {(key, self.simulation.get_condition(key).get("message")) for key in keys}
 
     def check(self):
@@ -131,6 +134,7 @@ class Erasures(Subject):
 
     def check_calm(self):
         simulation = self.simulation
+        self._reset_forgotten_settings()
         if unexplained := self._list_unexplained():
             # A fault or a jump of the clock may have spoiled a try. The next one comes when its age has doubled.
             created = min(datetime.fromisoformat(body["metadata"]["creationTimestamp"]) for body in unexplained)
@@ -142,6 +146,12 @@ class Erasures(Subject):
         for body in simulation.kubernetes.peek_all("Erasure"):
             if (entry := self._certificates.get(body["metadata"]["uid"])) and "goneBy" in entry["result"]:
                 self._check_date(entry, self._requests[body["metadata"]["name"]])
+
+    def _reset_forgotten_settings(self):
+        """A restore of etcd can lose an Erasure that has lowered settings. The user does what the next one says."""
+        for body in self._list_unexplained() if self._was_restored else ():
+            if "the settings of an earlier erasure" in self.simulation.get_condition(key_of(body))["message"]:
+                self.simulation.kafka.set_config(body["spec"]["topic"], dict.fromkeys(_LOWERED))
 
     def _list_unexplained(self):
         return [

@@ -28,6 +28,11 @@ def _fold_keys(written):
     return {key: value for key, value in latest.items() if value is not None}
 
 
+def _took_archived_offset(written, one):
+    """Whether a record has the offset of a lost, archived one. Once it is deleted, Kafka has no trace of that."""
+    return any(other.record.offset == one.record.offset and other.archived < one.record.appended for other in written)
+
+
 class ArchiveContents(Subject):
     """``points`` has the commits with a restore point, by number, and ``newest`` the last of them."""
 
@@ -173,6 +178,7 @@ class ArchiveContents(Subject):
                     violate("a restore point has all that came before its time", f"{place} ends before {one}")
                 is_excused = one.cause == "compaction" or one.removed <= followed_since + _ROUNDING
                 is_excused |= self.simulation.expiry.may_be_erased(history, one)
+                is_excused |= one.removed <= last and _took_archived_offset(history.written[partition], one)
                 if one.archived == math.inf and not (one.is_in_gap or is_excused):
                     violate("the archive has each committed record, or tells a gap", f"{place}: {one}")
 
