@@ -110,6 +110,16 @@ def test_a_position_that_stands_still_is_read_again_for_compaction_after_ten_min
     assert known.lag(4, NOW) == Lag(0, 0.0)
 
 
+def test_reading_again_leaves_the_lag_of_two_idle_groups_behind_markers_as_it_is() -> None:
+    # The offsets 3, 5 and 7 are markers of transactions.
+    fetched = {at: [OffsetRun(at, at + 1, 7, NOW, NOW), OffsetRun(7, 8, 8)] for at in (3, 5)}
+    known = timeline(*fetched[3], end=8)
+    known.finish_scan({3, 5}, NOW + RECHECK_MS)
+    known.record_runs(fetched[known.choose_offset({3, 5}, NOW)])
+    assert [known.lag(position, NOW).records for position in (3, 5)] == [4, 3]
+    assert known.choose_offset({3, 5}, NOW) == 8
+
+
 def test_a_partition_that_lost_records_forgets_their_times() -> None:
     known = timeline(record(4, NOW))
     known.record_ends(PartitionEnds(0, 6), 6, NOW)

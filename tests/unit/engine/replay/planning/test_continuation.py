@@ -359,6 +359,15 @@ async def test_offsets_that_another_selection_has_filtered_may_still_be_missing(
     assert "records of 150 offsets may be missing: partition 0 from 0 to 50" in message(world)
 
 
+async def test_a_spec_with_another_selection_is_not_named_as_the_way_to_complete_a_range(world: World) -> None:
+    rest = {"ordering": "AcceptReordering", "skipPresent": {"by": "Provenance"}}
+    await leave_failed_replay(world, 0, 0, 0, **rest)
+    await leave_failed_replay(world, 0, 0, 0, **rest, select={"keys": ["a"]})
+    world.job.apply(uid="2", **FAILS, **rest)
+    await world.job.reconcile()
+    assert "records of 300 offsets may be missing: partition 0 from 0 to 100" in message(world)
+
+
 async def test_a_replay_does_not_go_on_behind_later_records_that_another_spec_has_copied_since(world: World) -> None:
     first_half = within(to={"offset": 50})
     await leave_failed_replay(world, 10, 50, 50, **first_half)
