@@ -155,10 +155,10 @@ def _list_spans(spec, situation, refusals):
         refusals += _list_invalid_bounds(chosen, situation)
         overrides = {override["partition"]: override for override in chosen.get("overrides", ())}
         refusals += [f"partition {number} isn't replayed" for number in overrides if number not in partitions]
+        if any(_is_inverted(chosen | overrides.get(number, {})) for number in {*partitions, *overrides}):
+            refusals.append("ends before it starts")
         for number in partitions:
             bounds = chosen | overrides.get(number, {})
-            if _is_inverted(bounds):
-                refusals.append("ends before it starts")
             if number >= len(logs):
                 refusals.append(f"no partition {number}")
                 continue
