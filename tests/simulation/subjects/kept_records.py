@@ -73,6 +73,9 @@ class KeptRecords(Subject):
         self._classes.clear()
         self._enforced = {key: reason for key, reason in self._enforced.items() if reason == "Enforced"}
         self._was_restored = True
+        for key in self.simulation.retention.holds:
+            for held in (self.simulation.get(key) or {}).get("status", {}).get("topics", []):
+                self._note_outdated_policy(held["name"], held["cleanupPolicy"])
 
     def check(self):
         simulation, classes = self.simulation, {name: self._find_class(name) for name in NAMES}
@@ -225,6 +228,17 @@ class KeptRecords(Subject):
                 self._enforced[key] = ready["reason"]
             if ready.get("reason") == "HoldBroken" and self._lost_at.get(name, 0) < since:
                 simulation.violate("no alarm is raised for a hold that holds", ready)
+
+    def _note_outdated_policy(self, name, policy):
+        """The manual: a topic that was freed, changed and held again since the backup gets the backup's policy."""
+        kafka = self.simulation.kafka
+        if name not in self._promises or name not in kafka.topics or kafka.topics[name].config.get(_POLICY) != "":
+            return
+        changes = [one for one in kafka.journal if one.kind == "topic config" and one.subject == name]
+        policies = [former for one in changes if (former := (_DEFAULTS | one.before)[_POLICY])]
+        if policies and policies[-1] != policy:
+            keeping = _read_keeping(kafka.topics[name].config | {_POLICY: policy})
+            self._promises[name] = self._promises[name].lower_to(keeping)
 
     def _check_holds(self, name, change, what):
         for key, (topic, end) in self.simulation.retention.holds.items():
