@@ -52,7 +52,7 @@ def register(app: typer.Typer) -> None:
 def show(archive: ArchiveName, output: Output = None, namespace: Namespace = None, context: Context = None) -> None:
     """Show an Archive's newest restore point, its keys, and what it lacks.
 
-    Exit code 1 if it isn't ready.
+    Exit code 1 if it isn't ready, can't be read, or is damaged. Exit code 3 if it lacks topics that it should have.
     """
     from sluice.cli.archive.control import run_show
 

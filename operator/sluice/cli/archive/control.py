@@ -12,6 +12,7 @@ from sluice.api.archive import VERIFY_ANNOTATION, ArchiveStatus
 from sluice.api.base import PAUSED_ANNOTATION, Condition, ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive
+from sluice.api.reasons import Reason
 from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
@@ -25,11 +26,17 @@ _POLL_SECONDS: Final = 1.0
 _MOST_NAMES: Final = 20
 _STATUS_DELAY_MS: Final = 300_000
 """A running operator writes the newest restore point into the status well within this time."""
+_NEEDED_FOR_RESTORES: Final = {
+    ConditionType.READABLE: 1,
+    ConditionType.VERIFIED: 1,
+    ConditionType.ALL_TOPICS_ARCHIVED: INCOMPLETE,
+}
+"""Conditions that can be false while the Archive is ready, with their exit codes."""
 
 
 @with_kubernetes
 async def run_show(kube: Kube, name: str, output: str | None, namespace: str) -> int:
-    """Print an Archive's status; exit code 0 if it is ready, and the status is recent."""
+    """Print an Archive's status; exit code 0 if it is ready, the status is recent, and no topic is left out."""
     archive: Archive = await get_resource(kube, "Archive", namespace, name)
     now, point = datetime.now(UTC), archive.status.restore_point
     if output is not None:
@@ -43,6 +50,11 @@ async def run_show(kube: Kube, name: str, output: str | None, namespace: str) ->
     if point and (now - point).total_seconds() * 1000 > milliseconds(archive.spec.late_after) + _STATUS_DELAY_MS:
         remedy = f"Remove the annotation {PAUSED_ANNOTATION}" if archive.paused else "Check that the operator runs"
         return print_note(f"{name}: the status is out of date, so the writer may have stopped. {remedy}", 1)
+    for type_, code in _NEEDED_FOR_RESTORES.items():
+        condition = find_condition(archive, type_)
+        # A new topic that is still being copied is no failure.
+        if condition is not None and condition.status == "False" and condition.reason != Reason.PROGRESSING:
+            return print_note(f"{name}: {type_} is false: {condition.message}", code)
     return 0
 
 
@@ -68,7 +80,9 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
         yield "Held back", f"{names} by open transactions; these and all groups' offsets are of {date(held.since)}"
     if (points := status.older_points) is not None:
         yield "Oldest point", date(points.oldest)
-        yield "Whole points", describe_since(points.whole_since, "may lack records")
+        gaps = find_condition(archive, ConditionType.WITHOUT_GAPS)
+        note = " (apart from gaps; see WithoutGaps)" if gaps is not None and gaps.status == "False" else ""
+        yield "Whole points", describe_since(points.whole_since, "may lack records") + note
         yield "Exact points", describe_since(points.exact_since, "may be inexact for compacted topics")
     yield from _list_topics(status)
     if status.last_commit is not None:

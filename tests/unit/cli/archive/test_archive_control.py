@@ -118,6 +118,33 @@ async def test_show_fails_if_nobody_has_updated_a_ready_status_for_long(world, f
     assert (world.condition(MAIN)[0], code, "the status is out of date" in told) == ("True", 1, True)
 
 
+async def test_show_fails_for_a_ready_archive_that_replays_cannot_read(world):
+    await start(world)
+    world.bucket().refuses_signed_urls = True
+    world.now += timedelta(hours=1)
+    await commit(world)
+    await world.settle(MAIN)
+    code, told = await run("show")
+    assert (world.condition(MAIN)[0], code, "Readable is false" in told) == ("True", 1, True)
+
+
+async def test_show_ends_as_incomplete_if_a_prefix_matches_no_topic(world):
+    await start(world)
+    world.merge(MAIN, {"spec": {"topics": {"all": None, "names": ["orders"], "prefixes": ["shop."]}}})
+    await world.settle(MAIN)
+    code, told = await run("show", "-o json")
+    assert (world.condition(MAIN)[0], code, "AllTopicsArchived is false" in told) == ("True", 3, True)
+
+
+async def test_show_doesnt_call_all_points_whole_if_the_archive_has_gaps(world):
+    await start(world)
+    world.has_operator = False
+    conditions = world.status(MAIN)["conditions"]
+    with_gaps = [one | {"status": "False"} if one["type"] == "WithoutGaps" else one for one in conditions]
+    world.merge(MAIN, {"status": {"conditions": with_gaps}})
+    assert "Whole points:      all (apart from gaps; see WithoutGaps)" in (await run("show"))[1]
+
+
 async def test_show_names_twenty_topics_and_all_of_them_in_json(world):
     for name in ("sluice-probe", *(f"shop-{number:02}" for number in range(29))):
         world.kafka.create_topic(name, 1)
