@@ -134,6 +134,11 @@ class ClusterReconciler:
             error.retry_after = READY_AGAIN  # nodes that run must be protected meanwhile
             if cluster is not None:
                 await self._inventories.refuse(cluster, error.message)
+                await self._restores.withdraw_unused_key(cluster)
+            raise
+        except WaitingError:
+            if cluster is not None:
+                await self._restores.withdraw_unused_key(cluster)
             raise
 
     async def _forget(self, key: Key) -> None:

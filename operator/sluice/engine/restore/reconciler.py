@@ -69,6 +69,11 @@ class ClusterRestores:
         seconds = _PLAN_AGAIN_SECONDS if has_waiting_plan else _AGAIN_SECONDS
         return Outcome(min(outcome.requeue_after or seconds, seconds))
 
+    async def withdraw_unused_key(self, cluster: Cluster) -> None:
+        """Delete the root key of workers that have failed. This is for reconciliations that don't reach Kafka."""
+        if cluster.status.restore is not None and cluster.status.restore.phase is RestorePhase.RUNNING:
+            await self._actions.withdraw_unused_key(cluster)
+
     async def add_restore(self, cluster: Cluster, status: MessagingClusterStatus) -> MessagingClusterStatus:
         """Take the next steps of a cluster's restore. Returns its new ``status``, which isn't ready until the end."""
         before = cluster.status.restore
@@ -120,6 +125,8 @@ class ClusterRestores:
                 restore = restore and report_interruption(restore, message)
                 if restore is not None and isinstance(error, ArchiveError) and error.blocking_object:
                     restore = restore.model_copy(update={"missing": [error.blocking_object]})
+        else:
+            await self.withdraw_unused_key(cluster)
         if restore is not None and restore.phase is not (before and before.phase):
             is_bad = restore.phase in (RestorePhase.REFUSED, RestorePhase.ABANDONED)
             message = f"restore: {restore.phase.value}: {restore.message}"

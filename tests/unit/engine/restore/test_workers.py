@@ -12,7 +12,10 @@ from sluice.archive.access import ArchiveAccess
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.grants import withdraw_grants
 from sluice.engine.restore import copying
+from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.positions import read_positions
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import KeyId, PartitionId
@@ -108,6 +111,20 @@ async def test_workers_have_the_root_key_and_the_writers_identity_only_while_the
     assert find_access_secret(world) is None
     world.delete(*world.find_keys("Job"))
     assert (await advance(world))["phase"] == "Completed"
+    assert find_access_secret(world) is None
+
+
+@story
+async def test_failed_workers_lose_the_root_key_even_if_kafka_doesnt_answer(world):
+    await make_commits(world, 1, orders=1)
+    await begin_restore(world)
+    with patch.object(KafkaAdmin, "describe_cluster", side_effect=KafkaUnreachableError("no broker answers")):
+        with pytest.raises(WaitingError):
+            await world.reconcile(CLUSTER)
+        assert find_access_secret(world) is not None
+        fail_job(world)
+        with pytest.raises(WaitingError):
+            await world.reconcile(CLUSTER)
     assert find_access_secret(world) is None
 
 
