@@ -11,6 +11,7 @@ from tests.simulation.subjects.archives.storage import ARCHIVE
 
 _REPAIR_SECONDS = 25
 """For a pass of the operator, and a survey and a commit of the writer."""
+_SURVEY_SECONDS = 10
 
 
 class LostObjects(Subject):
@@ -61,8 +62,10 @@ class LostObjects(Subject):
         if slow_at is None:
             self.let_verification_end()
             if self._unnoticed:
+                # The writer takes up one range of each partition in each survey.
+                most_ranges = max(map(len, self._unnoticed.values()))
                 self._unnoticed.clear()
-                self.simulation.wait(_REPAIR_SECONDS)
+                self.simulation.wait(_REPAIR_SECONDS + (most_ranges - 1) * _SURVEY_SECONDS)
 
     def compare(self):
         """After a verification, the newest point has all that Kafka still has. Call it after the points' comparison."""
