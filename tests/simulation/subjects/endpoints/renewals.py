@@ -24,6 +24,7 @@ _TEN_YEARS = 3653 * DAY
 _WINDOWS = {"0 2 * * *": (2 * HOUR, DAY), "0 2 * * 6": (2 * DAY + 2 * HOUR, 7 * DAY)}
 """The first opening after the epoch, which was on a Thursday, and the time between two openings."""
 _WINDOW_SECONDS = 2 * HOUR
+_BACKDATING_SECONDS = 600
 
 
 def _read_time(text):
@@ -40,6 +41,7 @@ class Renewals(Subject):
         self._present, self._since, self._signer = {}, {}, None
         self._switches, self._former_signers = {}, []
         self._pod, self._may_restart, self._is_following = None, True, False
+        self._checked_at = self.simulation.now
 
     @action(2, always=True, variant=VARIANTS, death=DEATHS)
     def set_lifetimes(self, variant, death):
@@ -143,6 +145,10 @@ class Renewals(Subject):
     # Checks
 
     def check(self):
+        self._check_certificates()
+        self._checked_at = self.simulation.now
+
+    def _check_certificates(self):
         cluster, pod = self._cluster, self._cluster.nodes.pod
         for entry, name in _SECRETS.items():
             secret = self.simulation.get(Key("Secret", CLUSTER.namespace, f"{CLUSTER.name}-{name}"))
@@ -174,6 +180,10 @@ class Renewals(Subject):
         if entry == "quorumCa" and former:
             self._may_restart = True  # it was created in advance, so its validity says nothing
         elif entry not in self._cluster.authorities:
+            # The clock may have jumped since the last check, just after Sluice had issued the certificate.
+            issued = certificate.not_valid_before_utc.timestamp() + _BACKDATING_SECONDS
+            if self._checked_at - PATIENCE <= issued < now - PATIENCE:
+                now = self._since[certificate] = issued
             end = min(
                 now + self._find_lifetime(entry), read_end(self._signer) if entry == "certificates" else float("inf")
             )
