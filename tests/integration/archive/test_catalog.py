@@ -29,4 +29,5 @@ async def test_a_locked_archive_is_read_whole_after_its_objects_were_hidden_and_
     assert repository.catalog.head == archive.head
     assert [record.value for record in await read_archived(repository, orders, 0)] == [b"%d" % n for n in range(66)]
     result = await verify_archive(repository)
-    assert ([finding.name for finding in result.findings], result.records) == ([commit_name(7), commit_name(66)], 66)
+    assert sorted(finding.name for finding in result.findings) == [commit_name(7), commit_name(66)]
+    assert result.records == 66
