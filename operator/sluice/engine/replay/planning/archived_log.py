@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import aclosing
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -88,7 +87,7 @@ class ArchivedLog:
 
     async def committed_batches_at(self, places: Sequence[tuple[TopicPartition, int]]) -> list[bytes | None]:
         """The batch at each offset, or one that follows closely, without erased records; None where there is none."""
-        return await run_concurrently(*(self._read_sample(*at) for at in places))
+        return await self.read_at(places, lambda _, data: data, 0)
 
     async def read_at(
         self,
@@ -97,11 +96,15 @@ class ArchivedLog:
         _size: int,
     ) -> list[_Result]:
         """Results of ``read`` on one batch at each offset."""
+        results: dict[PartitionOffset, _Result] = {}
 
-        async def read_one(at: PartitionOffset) -> _Result:
-            return read(at, await self._read_sample(*at))
+        async def read_one(at: PartitionOffset, found: tuple[Chunk, int] | None) -> None:
+            results[at] = read(at, await self._read_sample(*at, found))
 
-        return await run_concurrently(*map(read_one, places))
+        while starts := {place: offset for place, offset in places if (place, offset) not in results}:
+            chunks = await self._find_chunks(starts, 0)  # for all partitions at once, since they share their commits
+            await run_concurrently(*(read_one(at, chunks.get(at[0])) for at in starts.items()))
+        return [results[at] for at in places]
 
     async def read_range_ends(
         self, ends: Mapping[TopicPartition, EndCandidate], beside: int
@@ -172,14 +175,15 @@ class ArchivedLog:
             raise refuse_batches(chunk, error) from error
         return OffsetAndTime(chunk.end, None)  # the late records are erased
 
-    async def _read_sample(self, place: TopicPartition, offset: int) -> bytes | None:
+    async def _read_sample(self, place: TopicPartition, offset: int, found: tuple[Chunk, int] | None) -> bytes | None:
+        """The first batch of the ``found`` chunk, or of a later chunk if all its records are erased."""
         left = _CHUNKS_FOR_A_SAMPLE
-        async with aclosing(self._repository.catalog.chunks(self._list_ranges({place: offset}))) as chunks:
-            async for chunk in chunks:
-                if chunk.records and (batches := await self._read_batches(chunk, offset)):
-                    return bytes(batches[0].view)
-                if not (left := left - 1):
-                    return None
+        while found is not None:
+            if batches := await self._read_batches(*found):
+                return bytes(batches[0].view)
+            if not (left := left - 1):
+                return None
+            found = (await self._find_chunks({place: found[0].end}, 0)).get(place)
         if place not in self._live:
             return None
         return (await self._admin.committed_batches_at([(place, self._find_live_offset(place, offset))]))[0]
