@@ -95,7 +95,9 @@ async def _restore(world: World, servers: ArchiveServers, bucket: BucketAddress)
                     if worker is not None and (code := worker.poll()) is not None:
                         if code:
                             raise RuntimeError(worker.explain_exit())
-                        ended_at = ended_at or time.monotonic()
+                        if ended_at is None:  # the operator watches its Jobs, so a worker's end wakes it
+                            ended_at = time.monotonic()
+                            break
                     await asyncio.sleep(_LOOK_SECONDS)
 
 

@@ -5,6 +5,7 @@ The functions that decode raise Python's own errors for malformed input; call th
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Container, Hashable, Iterable, Mapping
 from itertools import chain
 from typing import Any, Final, TypeVar
@@ -56,8 +57,8 @@ def number_rows(rows: object) -> list[list[int]]:
 
 
 def read_topic_ids(document: Document) -> dict[int, str]:
-    """The table of a document's topic ids."""
-    return {index: require_type(str, topic_id) for index, topic_id in enumerate(document["topics"])}
+    """The table of a document's topic ids. They are interned, since each chunk's partition is looked up by one."""
+    return {index: sys.intern(topic_id) for index, topic_id in enumerate(document["topics"])}
 
 
 def encode_chunks(chunks: Iterable[Chunk], topics: IndexTable[str]) -> Document:

@@ -21,6 +21,10 @@ if TYPE_CHECKING:
 
 PACK_BYTES: Final = 16 * 1024 * 1024
 """A pack is full at this size. Its last chunk may exceed it."""
+_NONCE_BYTES: Final = 12
+"""A chunk's nonce is its position in the pack."""
+_LABEL: Final = b"%b%d\n%d"
+"""The authenticated data of a chunk: `_begin_label`, its partition and its first offset."""
 
 
 class PackBuilder:
@@ -69,8 +73,8 @@ class PackBuilder:
         if key_id not in self._keys:
             self._keys[key_id] = algorithms.AES(derive_key(key, self._pack.salt, b"pack"))
         chunk = Chunk(place, first, end, records, min_ms, max_ms, epoch, key_id, self._pack, self.size, size, base)
-        encryptor = Cipher(self._keys[key_id], modes.GCM(_nonce(chunk))).encryptor()
-        encryptor.authenticate_additional_data(_label(self._archive_id, chunk))
+        encryptor = Cipher(self._keys[key_id], modes.GCM(chunk.at.to_bytes(_NONCE_BYTES))).encryptor()
+        encryptor.authenticate_additional_data(_LABEL % (_begin_label(self._archive_id, place), place.partition, first))
         at = self.size
         for part in batches:
             at += encryptor.update_into(part, self._room[at:])
@@ -91,16 +95,15 @@ class PackOpener:
 
     def __init__(self, archive_id: str, pack: Pack, keys: Mapping[KeyId, bytes]) -> None:
         self._archive_id, self._pack, self._keys = archive_id, pack, keys
-        self._ciphers: dict[KeyId, AESGCM] = {}
+        self._ciphers: dict[KeyId, tuple[AESGCM, bytes]] = {}
 
     def open(self, chunk: Chunk, sealed: bytes | bytearray | memoryview) -> bytearray:
         """A chunk's batches. ``sealed`` is its part of the pack. Raises `DamagedArchiveError`."""
         if len(sealed) == chunk.size >= TAG_BYTES:
-            if (cipher := self._ciphers.get(chunk.key)) is None:
-                cipher = self._ciphers[chunk.key] = AESGCM(derive_key(self._keys[chunk.key], self._pack.salt, b"pack"))
-            plain = bytearray(chunk.size - TAG_BYTES)
+            cipher, topic = self._ciphers.get(chunk.key) or self._add_cipher(chunk)
+            plain, label = bytearray(chunk.size - TAG_BYTES), _LABEL % (topic, chunk.place.partition, chunk.first)
             try:
-                cipher.decrypt_into(_nonce(chunk), sealed, _label(self._archive_id, chunk), plain)
+                cipher.decrypt_into(chunk.at.to_bytes(_NONCE_BYTES), sealed, label, plain)
                 return plain
             except InvalidTag:
                 pass  # the same error as for a wrong size
@@ -108,6 +111,11 @@ class PackOpener:
         raise DamagedArchiveError(
             f"the object {name} was changed where it has {describe_chunk(chunk)}; {RESTORE_OBJECT}", name
         )
+
+    def _add_cipher(self, chunk: Chunk) -> tuple[AESGCM, bytes]:
+        cipher = AESGCM(derive_key(self._keys[chunk.key], self._pack.salt, b"pack"))
+        self._ciphers[chunk.key] = cipher, _begin_label(self._archive_id, chunk.place)
+        return self._ciphers[chunk.key]
 
 
 def open_chunk(archive_id: str, chunk: Chunk, key: bytes, sealed: bytes | bytearray | memoryview) -> memoryview:
@@ -129,9 +137,6 @@ def _reserve(size: int) -> memoryview:
     return memoryview(memory)
 
 
-def _nonce(chunk: Chunk) -> bytes:
-    return chunk.at.to_bytes(12, "big")
-
-
-def _label(archive_id: str, chunk: Chunk) -> bytes:
-    return f"{archive_id}\n{chunk.place.topic_id}\n{chunk.place.partition}\n{chunk.first}".encode()
+def _begin_label(archive_id: str, place: PartitionId) -> bytes:
+    """The part of the label that all chunks with one key share, since a key belongs to one topic."""
+    return f"{archive_id}\n{place.topic_id}\n".encode()

@@ -10,7 +10,7 @@ import kopf
 import uvloop
 
 from sluice.api.base import build_models
-from sluice.engine.runtime.c_heap import keep_heap_small
+from sluice.c_heap import keep_heap_small
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces

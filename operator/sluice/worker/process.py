@@ -226,8 +226,10 @@ def main(
     started = time.monotonic()
     restored = None
     if archive is not None:
+        from sluice.c_heap import keep_heap_small
         from sluice.worker.restore.mounted_archive import MountedArchive  # with libraries that replays do without
 
+        keep_heap_small()
         restored = MountedArchive(archive)
         gc.set_threshold(_RESTORE_GC_THRESHOLD)
     try:

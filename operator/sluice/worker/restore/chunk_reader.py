@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from typing import Final
@@ -86,15 +86,20 @@ class ChunkReader:
         self._lost_keys: dict[KeyId, str] = {}
         """The keyring, or the folder of keyrings, that each lost key was in."""
 
-    async def read(self) -> AsyncGenerator[list[OpenedChunk | DamagedOffsets]]:
-        """The chunks in the walk's order, some megabytes at a time. Raises `ArchiveError`, unless for damage."""
+    async def read(self) -> AsyncGenerator[Iterator[OpenedChunk | DamagedOffsets]]:
+        """The chunks in the walk's order, some megabytes at a time. Raises `ArchiveError`, unless for damage.
+
+        Each chunk is decrypted when it is taken, so that it is still in the processor's cache when it is used. Take all
+        of a group before asking for the next.
+        """
         walking = asyncio.create_task(self._walk_ahead())
         walking.add_done_callback(lambda _: self._loading.put_nowait(None))
         try:
             while (loading := await self._loading.get()) is not None:
                 await loading[1]
-                weight, opened = loading[0].weight, await self._open(loading[0])
-                del loading  # with its sealed bytes
+                await self._load_keys(loading[0].keys)
+                weight, opened = loading[0].weight, self._open(loading[0])
+                del loading  # its sealed bytes are freed once the last chunk is taken
                 self._weight -= weight
                 self._has_room.set()
                 yield opened
@@ -155,23 +160,22 @@ class ChunkReader:
                 name = error.name or name
             self._lost_keys.update({key: name for key in wanted if key not in self._keys})
 
-    async def _open(self, group: _ChunkGroup) -> list[OpenedChunk | DamagedOffsets]:
-        await self._load_keys(group.keys)
-        archive_id = self._repository.identity.archive_id
-        opened: list[OpenedChunk | DamagedOffsets] = []
+    def _open(self, group: _ChunkGroup) -> Iterator[OpenedChunk | DamagedOffsets]:
+        archive_id, lost_keys = self._repository.identity.archive_id, self._lost_keys
         for part, within in group.parts:
             if not isinstance(part, Chunk):
-                opened.append(part)
+                yield part
             elif within is None:
-                opened.append((part, bytearray()))
-            elif part.key in self._lost_keys:
-                opened.append(DamagedOffsets(part.place, part.first, part.end, (self._lost_keys[part.key],)))
+                yield part, bytearray()
+            elif lost_keys and part.key in lost_keys:
+                yield DamagedOffsets(part.place, part.first, part.end, (lost_keys[part.key],))
             else:
-                within.opener = within.opener or PackOpener(archive_id, within.pack, self._keys)
+                if (opener := within.opener) is None:
+                    opener = within.opener = PackOpener(archive_id, within.pack, self._keys)
                 at = part.at - within.begin
                 try:
-                    sealed = b"" if within.sealed is None else within.sealed[at : at + part.size]
-                    opened.append((part, within.opener.open(part, sealed)))
+                    data = opener.open(part, b"" if within.sealed is None else within.sealed[at : at + part.size])
                 except DamagedArchiveError:
-                    opened.append(DamagedOffsets(part.place, part.first, part.end, (part.pack.name,)))
-        return opened
+                    yield DamagedOffsets(part.place, part.first, part.end, (part.pack.name,))
+                else:
+                    yield part, data

@@ -44,7 +44,7 @@ def test_the_operator_freezes_its_heap_only_once_since_frozen_cycles_are_never_f
 
 FRAGMENTING = """
 import time
-from sluice.engine.runtime import c_heap
+from sluice import c_heap
 
 def count_resident_pages():
     return int(open("/proc/self/statm").read().split()[1])

@@ -1,7 +1,8 @@
 """Keeps the memory of a long-running process close to what it uses.
 
 glibc gives each busy thread a heap of its own, and returns freed memory to the system only from the end of a heap.
-The operator's threads and TLS connections come and go in bursts, so each heap would stay as large as it has ever been.
+The operator's TLS connections and a restore's downloads come and go in bursts, on many threads, so each heap would stay
+as large as it has ever been.
 """
 
 from __future__ import annotations
