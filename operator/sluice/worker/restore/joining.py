@@ -12,7 +12,7 @@ from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.worker.chunk_batches import find_batches, is_one_batch
 
-JOIN_BYTES: Final = 32 * 1024 * 1024
+JOIN_BYTES: Final = 24 * 1024 * 1024
 """Bytes of all partitions that are gathered before they are passed on."""
 _LARGE_BYTES: Final = 256 * 1024
 """Joining more than this saves less than the copy costs."""
