@@ -105,7 +105,7 @@ SUITES: Final = (
             ),
         ),
         sources=(
-            *_package("*replay*", "*worker*", "*approval*", "*/topic_policies.py", "journal/*", "plan/schema/*"),
+            *_package("*replay*", "*worker*", "*approval*", "*/topic_policies.py", "journal/*", "*schema/*", "cel/*"),
             *_package("kafka/wire/*", "kafka/record*"),
             "*/support/replay*",
             "*/support/redrive*",

@@ -19,7 +19,7 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.engine.replay.assignment import build_record_rules
 from sluice.plan.replay.planning.conversion import map_versions
-from sluice.plan.schema.schema import Schema, Schemas
+from sluice.schema.schema import Schema, Schemas
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from sluice.worker.pace.rate import Rates
 from sluice.worker.selection.record_rules import RecordRules

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from sluice.api.choices import Framing
 from sluice.plan.browse.decoding import RecordSchemas
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.schema import Schema
-from sluice.plan.schema.texts import SchemaVersion
-from sluice.plan.schema.versions import VersionFinder
+from sluice.schema.compiled import MisfitError
+from sluice.schema.schema import Schema
+from sluice.schema.texts import SchemaVersion
+from sluice.schema.versions import VersionFinder
 
 if TYPE_CHECKING:
     from sluice.api.schema import SchemaStatus, TopicSchema

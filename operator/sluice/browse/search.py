@@ -21,7 +21,7 @@ from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 
 if TYPE_CHECKING:
-    from sluice.plan.schema.schema import Schema
+    from sluice.schema.schema import Schema
 
 __all__ = ["SearchProgress", "SearchSelection", "SearchStep", "search_topic"]
 

@@ -17,7 +17,7 @@ from sluice.kafka.records.compression import NONE
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.expression_match import ExpressionMatcher
 from sluice.worker.selection.key_and_header_match import RecordMatcher

@@ -26,7 +26,7 @@ from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.record_redaction import redact_record_texts
 from sluice.plan.replay.planning.earlier_replays import ReplayHashes
 from sluice.plan.replay.position.offset_metadata import NOTHING, NUMBERS, Counts
-from sluice.plan.schema.schema import NO_SCHEMAS, Schemas
+from sluice.schema.schema import NO_SCHEMAS, Schemas
 
 TOPIC: Final = "sluice-replay-ledger"
 _ALWAYS: Final = NUMBERS[:3]

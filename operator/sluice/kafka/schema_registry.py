@@ -24,8 +24,8 @@ from sluice.api.schema import MAX_IMPORTS, MAX_SCHEMA, MAX_VERSIONS
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.schema.subjects import list_direct_imports
-from sluice.plan.schema.texts import SchemaText, SchemaVersion
 from sluice.proxies import describe_proxy_error, proxy_for
+from sluice.schema.texts import SchemaText, SchemaVersion
 
 REQUEST_SECONDS: Final = 5.0
 _MOST_BYTES: Final = 1024 * 1024

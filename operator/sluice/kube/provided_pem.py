@@ -26,7 +26,7 @@ from sluice.plan.certificate_checks import (
     ProvidedKeys,
     chain_of,
 )
-from sluice.plan.recent_results import cache_recent
+from sluice.recent_results import cache_recent
 
 _BLOCK: Final = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----", re.DOTALL)
 _CURVES: Final = (ec.SECP256R1, ec.SECP384R1, ec.SECP521R1)

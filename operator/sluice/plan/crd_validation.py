@@ -14,8 +14,8 @@ import jsonschema_rs
 
 from sluice.api.crd import crd
 from sluice.api.objects import KINDS, Body
-from sluice.plan.replay.planning.cel_operations import STEPS_LEFT, NotEvaluatedError
-from sluice.plan.replay.planning.cel_parser import CelParser, Node
+from sluice.cel.operations import STEPS_LEFT, NotEvaluatedError
+from sluice.cel.parser import CelParser, Node
 
 FieldPath = tuple[str | int, ...]
 

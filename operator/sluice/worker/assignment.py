@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from sluice.kafka.replay_positions import TRANSACTION_TIMEOUT_MS, transactional_id
 from sluice.plan.replay.position.offset_metadata import PartitionOwner
-from sluice.plan.schema.schema import Schemas
+from sluice.schema.schema import Schemas
 from sluice.worker.compressed_assignment import expand_assignment
 from sluice.worker.errors import AlteredPlanError, BadPlanError
 from sluice.worker.kafka_access import KafkaAccess as KafkaAccess

@@ -20,7 +20,7 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.archive.following import format_key_day
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import ArchiveReading, KafkaAccess, Partitioning, WorkerLimits

@@ -18,7 +18,7 @@ from tests.integration.support.waiting import eventually
 from tests.integration.support.world import World, open_world
 from tests.support.kafka import KafkaCluster
 from tests.support.schema_registry import open_registry
-from tests.unit.plan.schema.orders import ACCEPTED, ID, make_order
+from tests.unit.schema.orders import ACCEPTED, ID, make_order
 
 SHOP = {"name": "shop", "type": "string"}
 V1, V2, V3 = make_order(ID), make_order(ID, SHOP | {"default": ""}), make_order(ID, SHOP)

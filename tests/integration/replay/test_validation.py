@@ -19,7 +19,7 @@ from e2e.support.waiting import PATIENCE
 from sluice.kube.errors import InvalidError
 from sluice.plan.kafka_types import NewTopic
 from sluice.plan.record_redaction import quote_record_text
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.assignment import KafkaAccess, WorkerLimits
 from sluice.worker.selection.record_rules import DeadLetterTopic, RecordRules, ValueRule
 from tests.integration.support.replay import (

@@ -13,7 +13,7 @@ from fastavro import parse_schema, schemaless_writer
 from e2e.support.kafka import Content
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.selection.record_rules import RecordRules
 from tests.integration.support.replay import (

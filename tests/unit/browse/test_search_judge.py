@@ -13,7 +13,7 @@ from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.kafka.records.sieve import RecordSieve
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 
 Pairs = Sequence[tuple[bytes | None, bytes | None]]
 

@@ -4,7 +4,7 @@ import json
 
 from sluice.api.base import API_VERSION
 from tests.integration.crds.objects import GOOD, POOL, REF
-from tests.unit.plan.schema.orders import ID, NOTE, make_money, make_order
+from tests.unit.schema.orders import ID, NOTE, make_money, make_order
 
 CLUSTER = {"nodePools": [POOL], "retention": {"classes": [{"name": "short", "keep": "7d"}]}}
 TOPIC = {"clusterRef": REF, "partitions": 6}

@@ -9,8 +9,8 @@ from sluice.engine.topic import log_tally
 from sluice.kafka.schema_registry import RegistryClient
 from sluice.plan.replay.planning import delivery
 from sluice.plan.schema import compatibility
-from sluice.plan.schema.versions import VersionFinder
 from sluice.plan.topic.partitioners import DeliveryVerdict
+from sluice.schema.versions import VersionFinder
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
 from tests.simulation.subjects.contracts.schemas import ORDERS

@@ -25,7 +25,7 @@ from sluice.plan.archive.commits import Chunk, Gap, GapCause, PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.bookmarks import translate_bookmark
 from sluice.plan.replay.position.offset_metadata import Counts, bookmarks_of
-from sluice.plan.schema.schema import VersionMapping
+from sluice.schema.schema import VersionMapping
 from sluice.worker import archive_chunks, archive_source
 from sluice.worker.archive_chunks import PackReader
 from sluice.worker.archive_source import ArchiveSource

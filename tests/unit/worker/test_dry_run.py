@@ -12,7 +12,7 @@ import pytest
 from sluice.api.replay_estimate import SampleRecord
 from sluice.kafka.records.compression import ZSTD
 from sluice.plan.replay.planning.estimate import SampledBatch
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult, run_trial
 from sluice.worker.selection.record_rules import (
     NO_RULES,

@@ -8,7 +8,7 @@ from sluice.engine.runtime.traces import OperatorTraces
 from sluice.kafka.record_errors import RefusedError
 from sluice.observability import tracing
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.schema.schema import Schema, VersionMapping
+from sluice.schema.schema import Schema, VersionMapping
 from sluice.worker.selection.dead_letter_origin import RecordOrigin
 from sluice.worker.transaction_spans import TransactionSpans
 from tests.support.trace_collector import running_collector, write_worker_file

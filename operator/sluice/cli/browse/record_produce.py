@@ -23,8 +23,8 @@ from sluice.cli.kubectl_flags import fail
 from sluice.kafka.errors import KafkaError
 from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, RecordParser
 from sluice.plan.browse.user_choice import KafkaAction
-from sluice.plan.schema.texts import make_text
 from sluice.plan.text import format_count
+from sluice.schema.texts import make_text
 
 _CHUNK_BYTES: Final = 1024 * 1024
 _OLD_MS: Final = 3_600_000

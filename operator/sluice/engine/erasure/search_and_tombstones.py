@@ -40,7 +40,7 @@ from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, t
 from sluice.observability.tracing import note_change
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan, split_schema_id
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.schema.framing import KEY_HEADER
+from sluice.schema.framing import KEY_HEADER
 
 _FETCH_BYTES: Final = 1024 * 1024
 _MAX_WAIT_MS: Final = 500

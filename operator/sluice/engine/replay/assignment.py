@@ -23,7 +23,7 @@ from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.selection import replay_mark
 from sluice.plan.replay.planning.target import map_partitions, origin_prefix, position_topics
 from sluice.plan.replay.planning.topics import dead_letter_topic, watched_group
-from sluice.plan.schema.schema import NO_SCHEMAS, Schemas
+from sluice.schema.schema import NO_SCHEMAS, Schemas
 from sluice.worker.assignment import Assignment, Partitioning, Slice, TopicRoute, WorkerLimits
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.pauses import LagRule

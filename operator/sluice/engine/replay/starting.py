@@ -51,8 +51,8 @@ from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.recreated_topics import name_sources
 from sluice.plan.replay.reports import ReplayReport, describe_plan, report_refused
 from sluice.plan.replay.states import ReplayState
-from sluice.plan.schema.schema import Schemas
 from sluice.plan.times import format_time
+from sluice.schema.schema import Schemas
 
 _GROUP_RETRY_SECONDS: Final = 5.0
 _OTHER_CONSENTS: Final = (

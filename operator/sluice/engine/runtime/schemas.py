@@ -32,10 +32,10 @@ from sluice.kafka.schema_registry import (
 from sluice.observability.tracing import note_change
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.schema.compatibility import find_lost_versions, is_enforced
-from sluice.plan.schema.schema import Schema, compile_schema
 from sluice.plan.schema.subjects import apply_options, explain_foreign_subject, name_import_subject
-from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
 from sluice.plan.tenant.prefixes import Tenancy
+from sluice.schema.schema import Schema, compile_schema
+from sluice.schema.texts import SchemaText, SchemaVersion, make_text
 
 if TYPE_CHECKING:
     from sluice.engine.runtime.reconciler import Context

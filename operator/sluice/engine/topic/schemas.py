@@ -26,10 +26,10 @@ from sluice.plan.read_only import describe_pending_changes, is_read_only
 from sluice.plan.schema import compatibility
 from sluice.plan.schema.compatibility import SchemaVerdict, hash_text, name_version
 from sluice.plan.schema.subjects import choose_level, explain_lost_subject, find_registering_topics, is_tighter
-from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
 from sluice.plan.text import join_some
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.verification import find_ids_since_change
+from sluice.schema.texts import SchemaText, SchemaVersion, make_text
 
 REGISTRY_SECONDS: Final = 30.0
 """Time for which a slow registry may delay a batch of Topics."""

@@ -1,5 +1,5 @@
 /* Runs a plan over Avro values (https://avro.apache.org/docs/1.12.0/specification/#binary-encoding): validates them, and
- * writes them in another schema. plan/schema/avro_plan.py lays the plan out, which is trusted. The values are not:
+ * writes them in another schema. schema/avro_plan.py lays the plan out, which is trusted. The values are not:
  * nothing is read or written before its length is compared with what is there. */
 
 #include <stdint.h>

@@ -10,9 +10,9 @@ import numpy as np
 
 from sluice.kafka.records.codec import ByteRanges, Ints
 from sluice.kafka.records.columns import TooMuchError
-from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.avro_plan import AvroPlan, load_library
-from sluice.plan.schema.compiled import MisfitError
+from sluice.schema.avro import AvroSchema
+from sluice.schema.avro_plan import AvroPlan, load_library
+from sluice.schema.compiled import MisfitError
 
 _MOST_GROWTH: Final = 64 * 2**20
 """Bytes by which converted payloads may exceed twice their former size, together."""

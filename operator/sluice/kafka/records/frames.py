@@ -1,4 +1,4 @@
-"""The frames (`plan/schema/framing.py`) of many records at once. A batch has few different ones."""
+"""The frames (`schema/framing.py`) of many records at once. A batch has few different ones."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import header_prefix
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.framing import GUID_MAGIC, KEY_HEADER, VALUE_HEADER, Frame, read_frame
+from sluice.schema.compiled import MisfitError
+from sluice.schema.framing import GUID_MAGIC, KEY_HEADER, VALUE_HEADER, Frame, read_frame
 
 _MOST_PASSES: Final = 64
 """Frames that are each compared with all remaining records. Any others are parsed one by one."""

@@ -16,12 +16,12 @@ from typing import Any, Final
 from sluice.api.choices import SchemaFormat
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_failure import RecordFailure, read_failure
-from sluice.plan.schema.compiled import ExactValue, MisfitError
-from sluice.plan.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
-from sluice.plan.schema.json_schema import parse_exactly
-from sluice.plan.schema.schema import Schema
-from sluice.plan.schema.versions import VersionFinder
 from sluice.plan.times import FIRST_TIME, format_rfc3339
+from sluice.schema.compiled import ExactValue, MisfitError
+from sluice.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
+from sluice.schema.json_schema import parse_exactly
+from sluice.schema.schema import Schema
+from sluice.schema.versions import VersionFinder
 
 _BINARY: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f]")
 """Characters that text doesn't have, but numbers in binary do."""

@@ -10,13 +10,13 @@ from decimal import Decimal
 from typing import Any, cast
 
 from sluice.api.choices import SchemaFormat
-from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.avro_encoding import AvroEncoder
-from sluice.plan.schema.avro_types import AvroType
-from sluice.plan.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError
-from sluice.plan.schema.framing import Frame
-from sluice.plan.schema.json_schema import parse_exactly
-from sluice.plan.schema.versions import VersionFinder
+from sluice.schema.avro import AvroSchema
+from sluice.schema.avro_encoding import AvroEncoder
+from sluice.schema.avro_types import AvroType
+from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError
+from sluice.schema.framing import Frame
+from sluice.schema.json_schema import parse_exactly
+from sluice.schema.versions import VersionFinder
 
 
 def encode_by_schema(text: str, finder: VersionFinder) -> bytes:

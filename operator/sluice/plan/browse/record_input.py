@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, export_value, format_json
 from sluice.plan.browse.encoding import encode_by_schema
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.framing import KEY_HEADER, VALUE_HEADER
-from sluice.plan.schema.json_schema import parse_exactly
-from sluice.plan.schema.versions import VersionFinder
+from sluice.schema.compiled import MisfitError
+from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
+from sluice.schema.json_schema import parse_exactly
+from sluice.schema.versions import VersionFinder
 
 Headers = tuple[tuple[str, bytes | None], ...]
 _LONGEST_LINE: Final = 32 * 2**20

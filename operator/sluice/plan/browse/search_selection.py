@@ -8,10 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from sluice.plan.replay.planning.regex import compile_regex
+from sluice.cel.regex import compile_regex
 
 if TYPE_CHECKING:
-    from sluice.plan.schema.schema import Schema
+    from sluice.schema.schema import Schema
 
 _WRITTEN_IN_SEVERAL_WAYS: Final = re.compile(r'[^ -~]|" ?[:,]|[:,] ?"')
 """Characters that JSON may escape, and separators beside which it may have spaces."""
@@ -117,7 +117,7 @@ class SearchSelection:
 
 
 def _check_cel(where: str) -> None:
-    from sluice.plan.replay.planning.expressions import compile_cel
+    from sluice.cel.expressions import compile_cel
 
     try:
         mistake = compile_cel(where).mistake

@@ -1,1 +1,1 @@
-"""Schemas that records are validated against."""
+"""Decisions about a Topic's schema: which changes are accepted, and what goes to a registry."""

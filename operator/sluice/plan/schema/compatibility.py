@@ -18,10 +18,10 @@ from sluice.api.schema import Against, Compatibility, SchemaSource, SchemaStatus
 from sluice.api.topic import TopicStatus
 from sluice.manifests.names import content_hash
 from sluice.plan.problem import Problem
-from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
-from sluice.plan.schema.schema import compile_schema, find_schema_error
-from sluice.plan.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
 from sluice.plan.text import join_some
+from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.schema.schema import compile_schema, find_schema_error
+from sluice.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
 
 _SHOWN: Final = 3
 """Differences that a message names."""

@@ -13,9 +13,9 @@ from sluice.api.objects import Body, Cluster, Key, key_of
 from sluice.api.schema import Against, Compatibility, RegistryUse, SchemaStatus, TopicSchema
 from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.schema.compatibility import hash_text, name_version
-from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
 from sluice.plan.tenant.prefixes import Tenancy, TenantLimits
 from sluice.plan.tenant.used_names import NameKind, UsedName
+from sluice.schema.texts import SchemaText, SchemaVersion, make_text
 
 _PROTOBUF_IMPORT: Final = re.compile(
     r"""//[^\n]*|/\*.*?(?:\*/|$)|\bimport\s*+(?:public|weak)?\s*+["']([^"']+)["']|"(?:[^"\\\n]|\\.)*+"?""", re.S

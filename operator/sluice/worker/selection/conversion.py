@@ -9,19 +9,19 @@ from typing import Any, Final
 import numpy as np
 
 from sluice.api.choices import OnInvalid, SchemaFormat, VersionConversion
+from sluice.cel.expressions import compile_cel_value
+from sluice.cel.operations import NotEvaluatedError
 from sluice.kafka.records.avro_batches import convert_payloads
 from sluice.kafka.records.codec import ByteRanges, Mask
 from sluice.kafka.records.columns import RecordColumns, TooMuchError
 from sluice.kafka.records.edits import RecordEdits
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
 from sluice.kafka.records.headers import last_values
-from sluice.plan.replay.planning.cel_operations import NotEvaluatedError
-from sluice.plan.replay.planning.expressions import compile_cel_value
-from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.compiled import CompiledSchema, MisfitError
-from sluice.plan.schema.framing import VALUE_HEADER, Frame
-from sluice.plan.schema.schema import Schema, VersionMapping
-from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
+from sluice.schema.avro import AvroSchema
+from sluice.schema.compiled import CompiledSchema, MisfitError
+from sluice.schema.framing import VALUE_HEADER, Frame
+from sluice.schema.schema import Schema, VersionMapping
+from sluice.schema.versions import LIST_VERSIONS, VersionFinder
 from sluice.worker.selection.expression_match import evaluate_each, find_named_fields
 from sluice.worker.selection.record_rules import RecordRules, ValueRule
 from sluice.worker.selection.schema_validation import compile_validators

@@ -18,9 +18,9 @@ from sluice.api.replay_marks import SOURCE_HEADER
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import last_values
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.framing import MAGIC, PREFIX
-from sluice.plan.schema.schema import Schema
+from sluice.schema.compiled import MisfitError
+from sluice.schema.framing import MAGIC, PREFIX
+from sluice.schema.schema import Schema
 from sluice.worker.selection.key_and_header_match import compile_matcher
 from sluice.worker.selection.key_table import LOWEST, KeyTable, OffsetSet, hash_values
 from sluice.worker.selection.record_rules import RecordRules

@@ -12,13 +12,13 @@ from typing import Any, Final
 import numpy as np
 
 from sluice.api.choices import Framing, OnError, SchemaFormat
+from sluice.cel.expressions import Expression, compile_cel
+from sluice.cel.operations import NotEvaluatedError, TooCostlyError
 from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.plan.replay.planning.cel_operations import NotEvaluatedError, TooCostlyError
-from sluice.plan.replay.planning.expressions import Expression, compile_cel
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.schema import Schema
+from sluice.schema.compiled import MisfitError
+from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import ExpressionRule
 from sluice.worker.selection.value_versions import NO_VERSION, ReadValue, compile_versions

@@ -14,7 +14,7 @@ from sluice.kafka.records.codec import ByteRanges, Ints, numbered_texts
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, encode_header, header_prefix, prefix_length, read_headers
 from sluice.kafka.records.records import varint
-from sluice.plan.schema.framing import APICURIO_HEADER, VALUE_HEADER
+from sluice.schema.framing import APICURIO_HEADER, VALUE_HEADER
 from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.value_versions import compile_versions
 

@@ -11,11 +11,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER
+from sluice.cel.regex import compile_regex
 from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, header_prefix, read_headers
 from sluice.kafka.records.key_hashes import hash_keys
-from sluice.plan.replay.planning.regex import compile_regex
 from sluice.worker.selection.record_rules import BytesMatch, HeaderRule, RecordRules
 
 Test = Callable[[bytes], bool]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final
 
 from sluice.api.choices import DeadLetterFormat, OnError, OnInvalid
-from sluice.plan.schema.schema import ByTarget, Schema, Schemas, VersionMapping
+from sluice.schema.schema import ByTarget, Schema, Schemas, VersionMapping
 
 _LATER: Final = frozenset(
     {

@@ -19,7 +19,7 @@ from sluice.kafka.records.key_hashes import find_partitions
 from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, invalid_sample
-from sluice.plan.schema.compiled import Violation
+from sluice.schema.compiled import Violation
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_origin, read_original_time
 from sluice.worker.selection.header_changes import count_replays

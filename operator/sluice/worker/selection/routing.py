@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import InvalidSample
-from sluice.plan.schema.compiled import Violation
+from sluice.schema.compiled import Violation
 
 if TYPE_CHECKING:
     from sluice.kafka.records.codec import Ints

@@ -19,7 +19,7 @@ from sluice.kafka.records.packing import pack_batches
 from sluice.kafka.records.records import varint
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
-from sluice.plan.schema.compiled import Violation
+from sluice.schema.compiled import Violation
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import DeadLetterTopic, ValueRule
 from sluice.worker.selection.selected_batches import DeadLetterBatch

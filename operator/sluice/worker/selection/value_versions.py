@@ -15,11 +15,11 @@ from sluice.kafka.records.avro_batches import read_payloads, validate_payloads
 from sluice.kafka.records.codec import ByteRanges, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
-from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.compiled import CompiledSchema, MisfitError, Violation
-from sluice.plan.schema.json_schema import parse_exactly
-from sluice.plan.schema.schema import Schema
-from sluice.plan.schema.versions import VersionFinder
+from sluice.schema.avro import AvroSchema
+from sluice.schema.compiled import CompiledSchema, MisfitError, Violation
+from sluice.schema.json_schema import parse_exactly
+from sluice.schema.schema import Schema
+from sluice.schema.versions import VersionFinder
 
 Findings = list[tuple[int, Violation]]
 """Indexes of invalid records, and why they are."""

@@ -13,7 +13,7 @@ from sluice.cli.browse import record_produce
 from sluice.cli.browse.connect import Connected
 from sluice.plan.browse.decoding import RecordSchemas
 from sluice.plan.browse.record_input import InputFlags
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 
 AVRO = {"format": "Avro", "definition": '"long"'}
 REGISTERED = AVRO | {"framing": "Confluent", "registry": "Register"}

@@ -10,7 +10,7 @@ import pytest
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.replay.control import ControlAct, token_digest
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.selection.record_rules import ValueRule
 from tests.unit.engine.replay.replays import JOB, make_replay_world, put_cluster, put_topic, write_records
 from tests.unit.engine.replay.rewind.rewinds import add_rewind

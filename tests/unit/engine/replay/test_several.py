@@ -12,7 +12,7 @@ from sluice.engine.replay.clusters import worker_clusters
 from sluice.engine.runtime.errors import UserError
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.schema.schema import Schema, Schemas
+from sluice.schema.schema import Schema, Schemas
 from sluice.worker.selection.record_rules import NO_RULES, ValueRule
 from tests.unit.engine.replay.replays import JOB, add_source, add_targets, find_topic_id, put_topic
 from tests.unit.engine.world import World

@@ -16,11 +16,11 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
-from sluice.plan.schema.schema import compile_schema
-from sluice.plan.schema.texts import SchemaText
+from sluice.schema.schema import compile_schema
+from sluice.schema.texts import SchemaText
 from tests.support.schema_registry import open_registry
 from tests.unit.engine.world import CLUSTER, World
-from tests.unit.plan.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
+from tests.unit.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
 
 V1, V2, V3 = make_order(ID), make_order(ID, NOTE), make_order(ID, NOTE, {**NOTE, "name": "coupon"})
 BREAKING = make_order(ID, {"name": "shop", "type": "string"})

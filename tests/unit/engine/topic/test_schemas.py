@@ -21,7 +21,7 @@ from sluice.plan.schema import compatibility
 from tests.support.schema_registry import StandInRegistry
 from tests.unit.engine.topic.keyed_logs import wait_for_passes, write_keys
 from tests.unit.engine.world import CLUSTER, World
-from tests.unit.plan.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
+from tests.unit.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
 
 V1, V2 = make_order(ID), make_order(ID, NOTE)
 IMPORTING = {"definition": make_order(PRICE), "imports": {"shop.Money": MONEY}, "registry": "Register"}

@@ -16,8 +16,8 @@ from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_failure import RecordFailure, read_failure
 from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, RecordParser
-from sluice.plan.schema.schema import Schema
-from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema import Schema
+from sluice.schema.texts import SchemaText, SchemaVersion
 
 FIELDS = {
     "id": "long",

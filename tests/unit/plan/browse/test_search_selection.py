@@ -7,13 +7,13 @@ from random import Random
 
 import pytest
 
+from sluice.cel.expressions import compile_cel
 from sluice.cli.browse.search import _quote
 from sluice.cli.replay.create import SelectionFlags, selection_fields
 from sluice.plan.browse.search_progress import SearchProgress, list_replay_flags
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
-from sluice.plan.replay.planning.expressions import compile_cel
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 
 ODD = "ab \"'\\/\n\t\x1b\x7f\x9b$`!ü€\u202e\u2028😀"
 

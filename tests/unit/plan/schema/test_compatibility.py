@@ -12,8 +12,8 @@ from sluice.api.schema import TopicSchema
 from sluice.api.topic import TopicStatus
 from sluice.plan.schema.compatibility import check_schema_change, describe_declared
 from sluice.plan.schema.subjects import is_tighter, list_direct_imports
-from sluice.plan.schema.texts import SchemaText
-from tests.unit.plan.schema.orders import ID, MONEY, NOTE, PRICE, make_money, make_order
+from sluice.schema.texts import SchemaText
+from tests.unit.schema.orders import ID, MONEY, NOTE, PRICE, make_money, make_order
 
 SHOP = {"name": "shop", "type": "string"}
 V1, V2, LONG = make_order(ID), make_order(ID, NOTE), make_order({"name": "id", "type": "long"})

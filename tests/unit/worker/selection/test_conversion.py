@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from sluice.kafka.record_errors import RefusedError
 from sluice.kafka.records.compression import NONE, ZSTD
-from sluice.plan.schema.schema import Schema, VersionMapping
+from sluice.schema.schema import Schema, VersionMapping
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection import conversion
 from sluice.worker.selection.record_rules import DeadLetterTopic, RecordRules, ValueRule

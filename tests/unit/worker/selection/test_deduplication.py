@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from sluice.kafka.record_errors import RefusedError
 from sluice.kafka.replay_positions import Position
 from sluice.plan.replay.position.offset_metadata import Counts, producers_of
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.fetched_batches import PartitionSelection

@@ -7,9 +7,9 @@ from decimal import Decimal
 
 import pytest
 
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.schema import Schema, VersionMapping, compile_schema
-from sluice.plan.schema.texts import SchemaText
+from sluice.schema.compiled import MisfitError
+from sluice.schema.schema import Schema, VersionMapping, compile_schema
+from sluice.schema.texts import SchemaText
 from sluice.worker.errors import InvalidRecordError
 from tests.unit.worker.selection.test_conversion import convert
 from tests.unit.worker.selection.test_opened_batches import rows_of

@@ -14,11 +14,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sluice.cel.expressions import compile_cel
 from sluice.engine.replay.assignment import build_record_rules
 from sluice.plan.admission import ClusterView, list_refusals
 from sluice.plan.replay.ledger_key import ledger_key
-from sluice.plan.replay.planning.expressions import compile_cel
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import ExpressionRule, RecordRules
 from tests.unit.kafka.records.test_batches import CODECS, Row

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.fetched_batches import PartitionSelection
 from sluice.worker.selection.key_table import EntryBudget

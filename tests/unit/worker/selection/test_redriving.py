@@ -21,7 +21,7 @@ from sluice.kafka.records.rows import read_row
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_origin

@@ -17,7 +17,7 @@ from sluice.plan.replay.position.offset_metadata import (
     invalid_sample,
     limit_samples,
 )
-from sluice.plan.schema.schema import Schema
+from sluice.schema.schema import Schema
 from sluice.worker.assignment import Assignment, KafkaAccess
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import BytesMatch, DeadLetterTopic, RecordRules, ValueRule

@@ -9,9 +9,9 @@ import pytest
 
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
-from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.framing import Frame, read_frame
-from sluice.plan.schema.schema import Schema
+from sluice.schema.compiled import MisfitError
+from sluice.schema.framing import Frame, read_frame
+from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.deduplication import make_id_reader
 from sluice.worker.selection.expression_match import find_named_fields

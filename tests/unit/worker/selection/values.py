@@ -11,8 +11,8 @@ from fastavro import schemaless_writer
 
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
-from sluice.plan.schema.schema import Schema
-from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema import Schema
+from sluice.schema.texts import SchemaText, SchemaVersion
 from sluice.worker.selection.value_versions import compile_versions
 from tests.unit.kafka.records.test_batches import built, only
 

@@ -28,8 +28,8 @@ from sluice.plan.replay.parallelism_change import shard_count
 from sluice.plan.replay.planning.estimate import estimate_replay, spread_samples
 from sluice.plan.replay.planning.plan_input import milliseconds_or_none
 from sluice.plan.replay.planning.redrive import follows_pointers
-from sluice.plan.schema.schema import Schemas
 from sluice.plan.text import format_count
+from sluice.schema.schema import Schemas
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult
 from sluice.worker.selection.record_rules import RecordRules, RedriveRules
 

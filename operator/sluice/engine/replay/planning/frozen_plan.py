@@ -43,8 +43,8 @@ from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
 from sluice.plan.replay.planning.target import destination_cluster
 from sluice.plan.replay.planning.topics import split_by_source, written_topics
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.schema.schema import Schemas
 from sluice.plan.topic.until_consumed import trim_delay_ms
+from sluice.schema.schema import Schemas
 
 
 @dataclass(frozen=True)

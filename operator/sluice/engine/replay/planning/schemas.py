@@ -29,10 +29,10 @@ from sluice.plan.replay.planning.selection import reads_source_values, reads_tar
 from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
 from sluice.plan.replay.planning.topics import split_by_source
 from sluice.plan.schema.compatibility import hash_text
-from sluice.plan.schema.schema import Schema, Schemas
-from sluice.plan.schema.texts import SchemaText
-from sluice.plan.schema.versions import list_earlier_states
 from sluice.plan.text import join_some
+from sluice.schema.schema import Schema, Schemas
+from sluice.schema.texts import SchemaText
+from sluice.schema.versions import list_earlier_states
 
 _MOST_TRIES: Final = 10_000
 """Earlier states of schemas that are compared with a plan's hash."""

@@ -11,16 +11,16 @@ from sluice.api.choices import Framing, OnInvalid, SchemaFormat, VersionConversi
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import SchemaMapping
 from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
-from sluice.plan.replay.planning.expressions import compile_cel_value
+from sluice.cel.expressions import compile_cel_value
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.schema.compatibility import hash_text
-from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
-from sluice.plan.schema.framing import KEY_HEADER, VALUE_HEADER
-from sluice.plan.schema.schema import Schema, Schemas, VersionMapping, compile_schema
-from sluice.plan.schema.texts import SchemaText, SchemaVersion
-from sluice.plan.schema.versions import VersionFinder
 from sluice.plan.text import format_count
+from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
+from sluice.schema.schema import Schema, Schemas, VersionMapping, compile_schema
+from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.versions import VersionFinder
 
 _MOST_WARNINGS: Final = 5
 _LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"

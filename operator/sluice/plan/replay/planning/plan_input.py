@@ -14,7 +14,7 @@ from sluice.plan.kafka_types import TopicDescription, TransactionDescription
 from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.residency import ANYWHERE, RegionBoundary
-from sluice.plan.schema.schema import NO_SCHEMAS, Schemas
+from sluice.schema.schema import NO_SCHEMAS, Schemas
 
 DEFAULT_MAX_BATCH_BYTES: Final = 1_048_588
 _DIFFERENCE: Final = "message.timestamp.difference.max.ms"

@@ -13,11 +13,11 @@ from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.api.replay_selection import Provenance, SkipPresentBy
 from sluice.api.replay_validation import Samples
-from sluice.plan.replay.planning.expressions import compile_cel
-from sluice.plan.replay.planning.regex import compile_regex
-from sluice.plan.schema.schema import Schema, Schemas, check_schema, compile_schema
-from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
+from sluice.cel.expressions import compile_cel
+from sluice.cel.regex import compile_regex
 from sluice.plan.text import join_some, name_items
+from sluice.schema.schema import Schema, Schemas, check_schema, compile_schema
+from sluice.schema.versions import LIST_VERSIONS, VersionFinder
 
 _FIELDS: Final = {"select", "exclude_replayed", "headers", "provenance", "skip_present", "validation"}
 _ORDERLESS: Final = frozenset({"exact", "prefix", "drop", "headers"})

@@ -9,7 +9,7 @@ import pytest
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.plan.replay.planning import selection
-from sluice.plan.schema.schema import find_schema_error
+from sluice.schema.schema import find_schema_error
 from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.unit.engine.replay.planning.test_continuation import delete, message
 from tests.unit.engine.replay.replays import add_source, put_topic, recreate_topic, write_records

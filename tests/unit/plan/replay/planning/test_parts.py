@@ -16,7 +16,7 @@ from sluice.plan.replay.planning.frozen_plan import plan_replay, topic_plans, wi
 from sluice.plan.replay.planning.plan_input import PlanInput, SourcePartition
 from sluice.plan.replay.planning.residency import RegionBoundary
 from sluice.plan.replay.planning.target import position_topics
-from sluice.plan.schema.schema import Schema, Schemas
+from sluice.schema.schema import Schema, Schemas
 from tests.unit.plan.replay.planning.test_frozen_plan import KEPT, NOW, observed, spec, topic
 
 PAIRS = [{"source": "orders", "topic": "orders-copy"}, {"source": "payments", "topic": "payments-copy"}]

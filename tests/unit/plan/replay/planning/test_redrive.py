@@ -14,7 +14,7 @@ from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import PlanResult, plan_replay
 from sluice.plan.replay.planning.plan_input import PlanInput, TargetTopic
 from sluice.plan.replay.planning.redrive import describe_targets, origin_topics
-from sluice.plan.schema.schema import Schema, Schemas
+from sluice.schema.schema import Schema, Schemas
 from tests.unit.plan.replay.planning.test_frozen_plan import KEPT, NOW, observed, spec, topic
 
 TOPICS = [{"origin": "orders"}, {"origin": "payments", "target": "again"}]

@@ -9,11 +9,11 @@ import pytest
 from pydantic import ValidationError
 
 from sluice.api.replay import ReplayJobSpec
+from sluice.cel.regex import compile_regex
 from sluice.engine.replay.assignment import build_record_rules
 from sluice.engine.workers.credentials import worker_acls
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import plan_replay
-from sluice.plan.replay.planning.regex import compile_regex
 from sluice.plan.replay.planning.selection import reads_target, replay_mark
 from sluice.plan.replay.planning.topics import extra_read_topics, written_topics
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, HeaderRule, RecordRules

@@ -1,0 +1,1 @@
+"""The Common Expression Language (CEL), in which users select and convert records."""

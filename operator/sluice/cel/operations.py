@@ -1,0 +1,330 @@
+"""CEL's operators and functions on Python's values. Each pays for its work from the record's steps."""
+
+from __future__ import annotations
+
+import math
+import operator
+import re
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
+from zoneinfo import ZoneInfo
+
+from sluice.cel.regex import compile_regex
+from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue
+
+MOST_STEPS: Final = 5_000_000
+COLLECTION_STEPS: Final = 24
+"""The steps for making a list or map, which takes up to 240 bytes even if it is small."""
+STEPS_LEFT: Final = "steps left"
+Scope = dict[str, Any]
+"""The variables of one evaluation, and its state under names that no variable can have."""
+
+
+class NotEvaluatedError(Exception):
+    """A CEL expression can't be evaluated for a record. The message reveals nothing of the record's content."""
+
+
+class NullUsedError(NotEvaluatedError):
+    """An operation got a null that it can't take."""
+
+
+class TooCostlyError(Exception):
+    """An evaluation exceeds `MOST_STEPS`. No operator hides this error."""
+
+
+class UInt(int):
+    """An unsigned number. So is any ``int`` from 2**63 on."""
+
+
+class CelOptional(NamedTuple):
+    """The result of ``a.?b``."""
+
+    present: bool = False
+    value: Any = None
+
+
+class CelType(NamedTuple):
+    """The result of ``type(a)``."""
+
+    name: str
+
+
+TYPE_NAMES: Final[dict[type, str]] = {
+    int: "int",
+    UInt: "uint",
+    float: "double",
+    bool: "bool",
+    str: "string",
+    bytes: "bytes",
+    type(None): "null_type",
+    list: "list",
+    dict: "map",
+    datetime: "timestamp",
+    timedelta: "duration",
+    CelOptional: "optional_type",
+    CelType: "type",
+    ExactValue: "exact value",
+}
+_NUMBERS: Final = (int, float, UInt)
+_ORDERED: Final = {(a, b) for a in _NUMBERS for b in _NUMBERS} | {
+    (a, a) for a in (str, bytes, bool, datetime, timedelta)
+}
+_TIMES: Final[set[tuple[type, type]]] = {(datetime, timedelta), (timedelta, timedelta)}
+_TIMES_BY_SIGN: Final = {"+": {*_TIMES, (timedelta, datetime)}, "-": {*_TIMES, (datetime, datetime)}}
+_UNITS: Final = {"h": 36 * 10**11, "ms": 10**6, "m": 6 * 10**10, "s": 10**9, "us": 1000, "µs": 1000, "ns": 1}
+_DURATION_PART: Final = re.compile(rf"([0-9]{{1,20}}\.?[0-9]{{0,20}}|\.[0-9]{{1,20}})({'|'.join(_UNITS)})")
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_compile_pattern: Final = lru_cache(8)(compile_regex)
+
+
+def spend(scope: Scope, steps: int) -> None:
+    """Pay for work, or raise TooCostlyError."""
+    scope[STEPS_LEFT] -= steps
+    if scope[STEPS_LEFT] < 0:
+        raise TooCostlyError(f"it takes more than {MOST_STEPS:,} steps")
+
+
+def name_type(value: Any) -> str:
+    """The name of a value's type in CEL."""
+    return "uint" if type(value) is int and value >= 2**63 else TYPE_NAMES[type(value)]
+
+
+def refuse_types(name: str, *values: Any) -> NotEvaluatedError:
+    """The error of an operation that doesn't exist for the types of its values."""
+    types = " and ".join(name_type(value).removesuffix("_type") for value in values)
+    advice = f"; {ROUNDING_ADVICE}" if ExactValue in map(type, values) else ""
+    return (NullUsedError if None in values else NotEvaluatedError)(f"{name} can't be applied to {types}{advice}")
+
+
+def are_equal(scope: Scope, a: Any, b: Any) -> bool:
+    """CEL's ``==``: numbers are compared by value, and values of other different types differ."""
+    kind = type(a)
+    if kind is not type(b):
+        if (kind is ExactValue and b is not None) or (type(b) is ExactValue and a is not None):
+            raise refuse_types("==", a, b)
+        return (
+            kind in _NUMBERS
+            and type(b) in _NUMBERS
+            and bool(float(a) == float(b) if float in (kind, type(b)) else a == b)
+        )
+    if kind is dict or kind is list or kind is CelOptional:
+        if len(a) != len(b):
+            return False
+        spend(scope, 4 * len(a))
+        if kind is dict:
+            return all(is_in(scope, key, b) and are_equal(scope, one, b[key]) for key, one in a.items())
+        return all(are_equal(scope, *pair) for pair in zip(a, b, strict=True))
+    if (kind is str or kind is bytes) and len(a) == len(b) > 1024:
+        spend(scope, len(a) // 1024)
+    return bool(a == b)
+
+
+def is_in(scope: Scope, item: Any, among: Any) -> bool:
+    """CEL's ``in``: whether a list has an item, or a map has a key."""
+    if type(among) is not list and type(among) is not dict:
+        raise refuse_types("in", item, among)
+    # Python takes true for 1; for these, its quicker search is right.
+    if type(among) is dict and item not in (0, 1):
+        return item in among
+    if (type(item) is str and len(item) < 256) or (type(item) is int and 1 < item < 2**53):
+        spend(scope, len(among) // 4)
+        return item in among
+    spend(scope, 2 * len(among))
+    return any(are_equal(scope, item, one) for one in among)
+
+
+def _make_comparison(sign: str, compare: Callable[[Any, Any], bool]) -> Callable[[Scope, Any, Any], bool]:
+    def apply(scope: Scope, a: Any, b: Any) -> bool:
+        if (type(a), type(b)) not in _ORDERED:
+            raise refuse_types(sign, a, b)
+        if type(a) is str or type(a) is bytes:
+            spend(scope, min(len(a), len(b)) // 64)
+        return compare(float(a), float(b)) if type(a) is float or type(b) is float else compare(a, b)
+
+    return apply
+
+
+def fit_number(number: int, *, unsigned: bool = False) -> int:
+    """The number as an int or a uint. Raises OverflowError."""
+    if not (0 <= number < 2**64 if unsigned else -(2**63) <= number < 2**63):
+        raise OverflowError
+    return UInt(number) if unsigned else int(number)
+
+
+def _make_arithmetic(sign: str, whole: Callable[..., Any], real: Callable[..., Any] | None) -> Callable[..., Any]:
+    def apply(scope: Scope, a: Any, b: Any) -> Any:
+        kinds = type(a), type(b)
+        if kinds[0] in _NUMBERS and kinds[1] in _NUMBERS:
+            if float not in kinds:
+                return fit_number(whole(a, b), unsigned=UInt in kinds or max(a, b) >= 2**63)
+            if real is not None:
+                return real(a, b)
+        elif sign == "+" and kinds[0] is kinds[1] and kinds[0] in (str, bytes, list):
+            spend(scope, (len(a) + len(b)) // (1 if kinds[0] is list else 4))
+            return a + b
+        elif kinds in _TIMES_BY_SIGN.get(sign, ()):
+            return whole(a, b)
+        raise refuse_types(sign, a, b)
+
+    return apply
+
+
+def _divide_whole(a: int, b: int) -> int:
+    return abs(a) // abs(b) * (1 if (a < 0) == (b < 0) else -1)
+
+
+OPERATORS: Final[dict[str, Callable[[Scope, Any, Any], Any]]] = {
+    "==": are_equal,
+    "!=": lambda scope, a, b: not are_equal(scope, a, b),
+    "in": is_in,
+    "<": _make_comparison("<", operator.lt),
+    "<=": _make_comparison("<=", operator.le),
+    ">": _make_comparison(">", operator.gt),
+    ">=": _make_comparison(">=", operator.ge),
+    "+": _make_arithmetic("+", operator.add, operator.add),
+    "-": _make_arithmetic("-", operator.sub, operator.sub),
+    "*": _make_arithmetic("*", operator.mul, operator.mul),
+    "/": _make_arithmetic("/", _divide_whole, lambda a, b: a / b if b else a * math.copysign(math.inf, b)),
+    "%": _make_arithmetic("%", lambda a, b: a - b * _divide_whole(a, b), None),
+}
+
+
+def _require(condition: object, result: Any) -> Any:
+    if not condition:
+        raise ValueError
+    return result
+
+
+def _parse_number(text: str, kind: type) -> Any:
+    return kind(_require(text.isascii() and "_" not in text and text == text.strip(), text))
+
+
+def _parse_duration(text: str, exactly: bool = False) -> timedelta:
+    parts = text[1:] if text.startswith(("+", "-")) else text
+    _require(parts == "0" or (0 < len(parts) < 100 and not _DURATION_PART.sub("", parts)), None)
+    nanos = sum(Decimal(number) * _UNITS[unit] for number, unit in _DURATION_PART.findall(parts))
+    _require(not exactly or nanos % 1000 == 0, None)
+    return timedelta(microseconds=int(nanos) // 1000) * (-1 if text[0] == "-" else 1)
+
+
+def _parse_time(text: str, exactly: bool = False) -> datetime:
+    time = datetime.fromisoformat(text.upper())
+    _require(time.tzinfo and not (exactly and re.search(r"[.,][0-9]{6}0*[1-9]", text)), None)
+    return time.astimezone(UTC)
+
+
+def _format_double(number: float) -> str:
+    return format(Decimal(repr(number)), "f").removesuffix(".0").replace("Infinity", "inf")
+
+
+def _format_time(time: datetime) -> str:
+    return time.isoformat(timespec="milliseconds" if time.microsecond % 1000 == 0 < time.microsecond else "auto")
+
+
+def _move_to_zone(time: datetime, zone: str) -> datetime:
+    fixed = zone.startswith(("+", "-"))
+    return time.astimezone(datetime.strptime(zone, "%z").tzinfo if fixed else ZoneInfo(zone))
+
+
+_TIME_PARTS: Final[dict[str, Callable[[datetime], int]]] = {
+    "getFullYear": lambda time: time.year,
+    "getMonth": lambda time: time.month - 1,
+    "getDate": lambda time: time.day,
+    "getDayOfMonth": lambda time: time.day - 1,
+    "getDayOfWeek": lambda time: time.isoweekday() % 7,
+    "getDayOfYear": lambda time: time.timetuple().tm_yday - 1,
+    "getHours": lambda time: time.hour,
+    "getMinutes": lambda time: time.minute,
+    "getSeconds": lambda time: time.second,
+    "getMilliseconds": lambda time: time.microsecond // 1000,
+}
+_BOOLS: Final = {text: text[0] in "1tT" for text in "1 t true TRUE True 0 f false FALSE False".split()}  # noqa: SIM905
+_Overloads = dict[tuple[type, ...], Callable[..., Any]]
+
+
+def _overload(function: Callable[..., Any], *kinds: type) -> _Overloads:
+    return {(kind,): function for kind in kinds or TYPE_NAMES}
+
+
+FUNCTIONS: Final[dict[str, _Overloads]] = {
+    "!": _overload(operator.not_, bool),
+    "-": {(int,): lambda a: fit_number(-a), (float,): operator.neg},
+    "size": _overload(len, str, bytes, list, dict),
+    "type": _overload(lambda a: CelType(name_type(a))),
+    "dyn": _overload(lambda a: a),
+    "int": _overload(lambda a: fit_number(int(a)), *_NUMBERS)
+    | {(str,): lambda a: fit_number(_parse_number(a, int)), (datetime,): lambda a: (a - _EPOCH) // timedelta(0, 1)},
+    "uint": _overload(lambda a: fit_number(int(a), unsigned=True), *_NUMBERS)
+    | {(str,): lambda a: fit_number(_parse_number(a, int), unsigned=True)},
+    "double": _overload(float, *_NUMBERS) | {(str,): lambda a: _parse_number(a, float)},
+    "bool": {(bool,): bool, (str,): _BOOLS.__getitem__},
+    "bytes": {(bytes,): bytes, (str,): str.encode},
+    "string": _overload(str, str, int, UInt)
+    | {(bool,): lambda a: str(a).lower(), (bytes,): lambda a: a.decode(errors="replace"), (float,): _format_double}
+    | {(datetime,): _format_time, (timedelta,): lambda a: _format_double(a.total_seconds()) + "s"},
+    "timestamp": {(datetime,): lambda a: a, (int,): lambda a: _EPOCH + timedelta(0, a), (str,): _parse_time},
+    "duration": {(timedelta,): lambda a: a, (str,): _parse_duration},
+    "contains": {(str, str): operator.contains},
+    "startsWith": {(str, str): str.startswith},
+    "endsWith": {(str, str): str.endswith},
+    "matches": {(str, str): lambda a, pattern: _compile_pattern(pattern)(a.encode())},
+    "lowerAscii": {(str,): lambda a: a.encode().lower().decode()},
+    "upperAscii": {(str,): lambda a: a.encode().upper().decode()},
+    "trim": {(str,): str.strip},
+    "indexOf": {(str, str): str.find},
+    "replace": {(str, str, str): str.replace, (str, str, str, int): str.replace},
+    "split": {(str, str): lambda a, by: a.split(by) if by else list(a)},
+    "join": {(list,): "".join, (list, str): lambda a, by: by.join(a)},
+    "sum": {(list,): lambda a: total if type(total := sum(a)) is float else fit_number(total)},
+    "substring": {
+        (str, int): lambda a, begin: _require(0 <= begin <= len(a), a[begin:]),
+        (str, int, int): lambda a, begin, end: _require(0 <= begin <= end <= len(a), a[begin:end]),
+    },
+    "optional.none": {(): CelOptional},
+    "optional.of": _overload(lambda a: CelOptional(True, a)),
+    "optional.ofNonZeroValue": _overload(lambda a: CelOptional(True, a) if a else CelOptional()),
+    "hasValue": {(CelOptional,): lambda a: a.present},
+    "value": {(CelOptional,): lambda a: _require(*a)},
+}
+for _name, _kind in {"double": float, "timestamp": datetime, "duration": timedelta}.items():
+    FUNCTIONS[_name][ExactValue,] = lambda a, kind=_kind: _require(type(a.near) is kind, a.near)
+FUNCTIONS["string"][ExactValue,] = lambda a: a.text
+FUNCTIONS["int"][ExactValue,] = lambda a: fit_number(int(Decimal(a.text)) if a.nanos is None else a.nanos // 10**9)
+EXACT_FUNCTIONS: Final[dict[str, _Overloads]] = {
+    "string": FUNCTIONS["string"] | {(bytes,): bytes.decode},
+    "timestamp": FUNCTIONS["timestamp"] | {(str,): lambda a: _parse_time(a, exactly=True)},
+    "duration": FUNCTIONS["duration"] | {(str,): lambda a: _parse_duration(a, exactly=True)},
+}
+"""Replacements for migrations, which fail where a selection replaces bytes that aren't UTF-8, or drops nanoseconds."""
+for _name, _part in _TIME_PARTS.items():
+    FUNCTIONS[_name] = {(datetime,): _part, (datetime, str): lambda a, zone, part=_part: part(_move_to_zone(a, zone))}
+for _name, _unit in {"getHours": "h", "getMinutes": "m", "getSeconds": "s", "getMilliseconds": "ms"}.items():
+    FUNCTIONS[_name][timedelta,] = lambda a, unit=_UNITS[_unit] // 1000: _divide_whole(a // timedelta(0, 0, 1), unit)
+
+COSTS: Final[dict[str, Callable[..., int]]] = {
+    **dict.fromkeys(("size", "type", "dyn", "!", "-"), lambda *_: 0),
+    **dict.fromkeys(("startsWith", "endsWith"), lambda a, part: len(part) // 64),
+    **dict.fromkeys(("contains", "indexOf"), lambda a, part: len(a) // 64),
+    "matches": lambda a, pattern: (len(a) // 64 + 8) * (len(pattern) // 8 + 1),
+    "replace": lambda a, old, new, *_: (len(a) + a.count(old) * len(new)) // 4,
+    "sum": len,
+    "split": lambda a, by: len(a) // 4 + 4 * a.count(by),
+    "join": lambda a, by="": len(a) + (sum(map(len, a)) + len(a) * len(by)) // 4,
+}
+"""The steps of a call, which are paid before it. Other functions pay for copying their text."""
+
+
+def export_result(scope: Scope, value: Any) -> Any:
+    """A result in the plain types that encoders take. A part that it holds many times is paid for each time."""
+    kind = type(value)
+    spend(scope, COLLECTION_STEPS if kind in (dict, list) else 4 + (len(value) // 4 if kind in (str, bytes) else 0))
+    if kind is dict:
+        return {export_result(scope, key): export_result(scope, one) for key, one in value.items()}
+    if kind is list:
+        return [export_result(scope, one) for one in value]
+    if kind is CelOptional or kind is CelType:
+        raise NotEvaluatedError(f"its result holds a value of the type {name_type(value)}, which no record can")
+    return int(value) if kind is UInt else value

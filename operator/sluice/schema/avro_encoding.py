@@ -1,0 +1,202 @@
+"""Encode values in Avro: the results of expressions, and the defaults of a schema."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from datetime import datetime, timedelta
+from fractions import Fraction
+from typing import Any, Final
+from uuid import UUID
+
+from sluice.schema.avro_decoding import EPOCH, FLOATS, SURE_DIGITS
+from sluice.schema.avro_types import NO_DEFAULT, AvroType
+from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError
+
+_UUID: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+_DECIMAL: Final = re.compile(r"-?[0-9]{1,1000}(\.[0-9]{1,1000})?")
+_BITS: Final = {"int": 31, "long": 63}
+_DEEPEST: Final = 200
+_MOST_PARTS: Final = 1_000_000
+_PART_BYTES: Final = 32
+_MOST_FIXED_BYTES: Final = 2**20
+
+
+class _NoMatchError(MisfitError):
+    """A value isn't of a type. Another branch of a union may take it."""
+
+
+def encode_number(number: int) -> bytes:
+    """A zigzag varint."""
+    rest, encoded = (number << 1) ^ (number >> 63), bytearray()
+    while rest >> 7:
+        encoded.append(rest & 0x7F | 0x80)
+        rest >>= 7
+    encoded.append(rest)
+    return bytes(encoded)
+
+
+def encode_unscaled(number: int, size: int = 0) -> bytes:
+    """A decimal's digits in two's complement: in ``size`` bytes, or as few as needed."""
+    return number.to_bytes(size or (number + (number < 0)).bit_length() // 8 + 1, signed=True)
+
+
+class AvroEncoder:
+    """Encodes values, within one budget of parts: defaults may contain defaults, and unions are tried one by one."""
+
+    def __init__(self) -> None:
+        self._parts = _MOST_PARTS
+
+    def encode(self, of: AvroType, value: Any, where: str, is_default: bool = False, depth: int = 0) -> bytes:
+        """The bytes of a value as decoders return it, or as a schema states it (``is_default``). Raises MisfitError."""
+        self._parts -= 1
+        if self._parts < 0 or depth > _DEEPEST:
+            raise MisfitError("it has too many parts, or is nested too deeply, to be written")
+        match of.kind, value:
+            case "union", _:
+                return self._encode_union(of, value, where, is_default, depth + 1)
+            case "record", dict():
+                return self._encode_record(of, value, where, is_default, depth + 1)
+            case "array", list() | tuple():
+                items = [self.encode(of.parts[0], item, f"{where}[]", is_default, depth + 1) for item in value]
+            case "map", dict() if all(isinstance(key, str) for key in value):
+                items = [
+                    _with_length(key.encode()) + self.encode(of.parts[0], item, f"{where}[]", is_default, depth + 1)
+                    for key, item in value.items()
+                ]
+            case _:
+                plain = _read_default(of, value) if is_default else _strip(of, value, where)
+                self._parts -= len(encoded := _encode_scalar(of, plain, where)) // _PART_BYTES
+                return encoded
+        self._parts -= sum(map(len, value)) // _PART_BYTES if of.kind == "map" else 0
+        return b"".join([encode_number(len(items)), *items, b"\0"]) if items else b"\0"
+
+    def _encode_record(self, of: AvroType, value: dict[Any, Any], where: str, is_default: bool, depth: int) -> bytes:
+        encoded, found = [], 0
+        for one in of.fields:
+            if one.name in value:
+                found += 1
+                encoded.append(self.encode(one.type, value[one.name], one.where, is_default, depth))
+            elif one.default is NO_DEFAULT:
+                raise _no_match(one.where, "the field is missing, and has no default")
+            else:
+                encoded.append(self.encode(one.type, one.default, one.where, True, depth))
+        if found < len(value) and not is_default:
+            raise _no_match(where or of.where, f"it has a field that {of.name} lacks")
+        return b"".join(encoded)
+
+    def _encode_union(self, of: AvroType, value: Any, where: str, is_default: bool, depth: int) -> bytes:
+        branches = list(enumerate(of.parts))
+        if not is_default and isinstance(value, dict) and len(value) == 1:
+            for index, branch in branches:
+                if branch.is_named and branch.name in value and all(one.name != branch.name for one in branch.fields):
+                    return encode_number(index) + self.encode(branch, value[branch.name], where, False, depth)
+        fitting: list[tuple[int, AvroType, bytes]] = []
+        errors = []
+        for index, branch in branches:
+            if (value is None) == (branch.kind == "null"):
+                try:
+                    encoded = encode_number(index) + self.encode(branch, value, where, is_default, depth)
+                    fitting.append((0 if is_default else _rate_loss(branch, value), branch, encoded))
+                except _NoMatchError as error:
+                    errors.append(error)
+        if not fitting:
+            raise errors[0] if len(errors) == 1 else _no_match(where, f"it fits no branch of {of}")
+        least, _, encoded = min(fitting, key=lambda fit: fit[0])
+        names = [branch.name for loss, branch, _ in fitting if loss == least and branch.is_named]
+        if len(names) > 1 and not is_default:  # decoded values don't say which branch they were
+            raise MisfitError(
+                f"at {where or 'its top'} it fits both {names[0]} and {names[1]}; choose as in {{'{names[0]}': …}}"
+            )
+        return encoded
+
+
+def _rate_loss(branch: AvroType, value: Any) -> int:
+    """0 if the value is one that the branch is decoded to; more if it has to be completed or converted."""
+    if branch.kind == "record":
+        return len(branch.fields) - len(value)
+    if layout := FLOATS.get(branch.kind):
+        return 2 if layout.unpack(layout.pack(value))[0] != value else int(isinstance(value, int))
+    if branch.logical == "decimal":
+        return int(not isinstance(value, float))
+    return int(branch.kind in _BITS and isinstance(value, int | float if branch.logical else float))
+
+
+def _no_match(where: str, reason: str) -> _NoMatchError:
+    return _NoMatchError(f"it doesn't match the schema at {where or 'its top'}: {reason}")
+
+
+def _with_length(data: bytes) -> bytes:
+    return encode_number(len(data)) + data
+
+
+def _read_default(of: AvroType, value: Any) -> Any:
+    """In a schema's JSON, each character of a string stands for a byte, and numbers that JSON lacks are strings."""
+    if isinstance(value, str) and of.kind in ("bytes", "fixed"):
+        with suppress(UnicodeEncodeError):
+            return value.encode("latin-1")
+    return float(value) if of.kind in FLOATS and value in ("NaN", "Infinity", "-Infinity") else value
+
+
+def _strip(of: AvroType, value: Any, where: str) -> Any:
+    """The value of the underlying type for one of a logical type. Nothing is rounded."""
+    if isinstance(value, ExactValue):
+        if isinstance(value.near, datetime) and of.logical.endswith("nanos"):
+            return value.nanos
+        if value.nanos is not None or of.logical != "decimal":
+            raise _no_match(where, f"{of.logical or of} can't hold it exactly; {ROUNDING_ADVICE}")
+        value = value.text
+    if of.kind in FLOATS and type(value) is int and FLOATS[of.kind].unpack(FLOATS[of.kind].pack(value))[0] != value:
+        raise _no_match(where, f"{of} can't hold it exactly; {ROUNDING_ADVICE}")
+    if of.logical == "decimal" and not isinstance(value, bytes):
+        return _strip_decimal(of, value, where)
+    if of.logical == "uuid" and of.kind == "fixed" and isinstance(value, str) and _UUID.fullmatch(value):
+        return UUID(value).bytes
+    if not of.logical or of.kind not in _BITS or not isinstance(value, timedelta if of.day else datetime):
+        return value
+    if isinstance(value, datetime):
+        value = (value if value.tzinfo else value.replace(tzinfo=EPOCH.tzinfo)) - EPOCH
+    nanos = value // timedelta(microseconds=1) * 1000
+    units, rest = divmod(nanos, 86_400 * 10**9 if of.logical == "date" else 10**9 // of.per_second)
+    if rest:
+        raise _no_match(where, f"it is more exact than {of.logical}")
+    return units
+
+
+def _strip_decimal(of: AvroType, value: Any, where: str) -> bytes:
+    if isinstance(value, float) and abs(value) < float("inf"):
+        unscaled = Fraction(digits := f"{value:.{SURE_DIGITS}g}") * 10**of.scale
+        if abs(unscaled) >= 10**SURE_DIGITS and float(digits) != value:
+            raise _no_match(where, f"a double has only {SURE_DIGITS} sure digits; give the decimal as a string")
+    elif type(value) is int or (isinstance(value, str) and _DECIMAL.fullmatch(value)):
+        unscaled = Fraction(value) * 10**of.scale
+    else:
+        raise _no_match(where, "it isn't a decimal number")
+    if unscaled.denominator != 1 or abs(unscaled) >= 10**of.precision or of.size > _MOST_FIXED_BYTES:
+        raise _no_match(where, f"it has more digits than precision {of.precision} and scale {of.scale} allow")
+    return encode_unscaled(unscaled.numerator, of.size)
+
+
+def _encode_scalar(of: AvroType, value: Any, where: str) -> bytes:
+    if of.kind in _BITS and isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
+        value = int(value)
+    match of.kind, value:
+        case "null", None:
+            return b""
+        case "boolean", bool():
+            return bytes([value])
+        case _, bool():
+            pass
+        case "int" | "long", int() if value >> _BITS[of.kind] in (0, -1) and (not of.day or 0 <= value < of.day):
+            return encode_number(value)
+        case "float" | "double", int() | float():
+            with suppress(OverflowError):
+                return FLOATS[of.kind].pack(float(value))
+        case "string", str() if not of.logical or _UUID.fullmatch(value):
+            return _with_length(value.encode())
+        case "enum", str() if value in of.symbols:
+            return encode_number(of.symbols.index(value))
+        case "bytes" | "fixed", bytes() if of.kind == "bytes" or len(value) == of.size:
+            if not of.precision or (value and abs(int.from_bytes(value, signed=True)) < 10**of.precision):
+                return value if of.kind == "fixed" or of.is_bare else _with_length(value)
+    raise _no_match(where, f"it isn't a value of {of}" + (f" ({of.logical})" if of.logical else ""))

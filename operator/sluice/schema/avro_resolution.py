@@ -1,0 +1,269 @@
+"""Avro's rules for reading one schema's values with another (the specification's "Schema Resolution").
+
+One walk over both schemas yields the steps that convert values, and the differences that a check reports.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final
+
+from sluice.schema.avro_encoding import AvroEncoder, encode_number, encode_unscaled
+from sluice.schema.avro_examples import ANY_VALUE, ValuePath
+from sluice.schema.avro_plan import PREFIXED, REST, AvroOp, AvroOutput, AvroStep
+from sluice.schema.avro_types import NO_DEFAULT, AvroField, AvroType
+from sluice.schema.compiled import ChangeVerdict, MisfitError
+
+_PROMOTIONS: Final = {
+    "int": ("long", "float", "double"),
+    "long": ("float", "double"),
+    "float": ("double",),
+    "string": ("bytes",),
+    "bytes": ("string",),
+}
+_ROUNDING: Final = {("int", "float"), ("long", "float"), ("long", "double")}
+_WIDENED: Final = {"float": AvroOutput.AS_FLOAT, "double": AvroOutput.AS_DOUBLE}
+_INT_BYTES: Final = 5
+_LONG_BYTES: Final = 10
+_MOST_STEPS: Final = 500_000
+_LOGICAL: Final = "it doesn't match its logicalType"
+_KEY: Final = AvroType("string", "string", "")
+
+
+@dataclass(frozen=True, slots=True)
+class AvroFinding:
+    """A difference. ``value``, in Avro's JSON, breaks where ``path`` leads in a value of the writer."""
+
+    verdict: ChangeVerdict
+    where: str
+    reason: str
+    path: ValuePath
+    value: Any
+
+
+class AvroResolution:
+    """The steps (from ``root`` on) and ``findings`` for a writer's and a reader's schema.
+
+    Without a reader, the steps only validate. With ``kept``, they write only these fields of the reader's record.
+    Raises a ValueError if the two need too many steps.
+    """
+
+    def __init__(self, reader: AvroType | None, writer: AvroType, kept: frozenset[str] | None = None) -> None:
+        self.findings: list[AvroFinding] = []
+        self._kept = kept
+        self._steps = 0
+        self._encoder = AvroEncoder()
+        self._named: dict[tuple[AvroType | None, AvroType, bool], AvroStep] = {}
+        self._branches: dict[AvroType, dict[tuple[str, str], int]] = {}
+        self._later: list[Callable[[], None]] = []  # records, which may be chained deeper than Python nests calls
+        self.root = self._resolve(reader, ValuePath(writer), (reader or writer).where, is_top=True)
+        for fill in self._later:
+            fill()
+
+    def _resolve(self, reader: AvroType | None, path: ValuePath, where: str, is_top: bool = False) -> AvroStep:
+        writer = path.type
+        self._count(1)
+        if writer.kind == "union":
+            branches = [self._resolve(reader, path.enter(part), where, is_top) for part in writer.parts]
+            return AvroStep(AvroOp.SWITCH, where, _LONG_BYTES, children=branches, reason="a union has no such branch")
+        if reader is None:
+            if writer.extent is not None:
+                return AvroStep(AvroOp.TEXT, where, writer.extent)
+            return self._resolve_matching(None, path, where, False)
+        if (index := self._choose_branch(reader, writer)) is None:
+            advice = f"; add {writer.name} to its aliases" if writer.is_named and writer.kind == reader.kind else ""
+            return self._fail(where, f"{writer} can't be read as {reader}{advice}", path)
+        if reader.kind != "union":
+            return self._resolve_matching(reader, path, where, is_top and self._kept is not None)
+        branch = self._resolve_matching(reader.parts[index], path, where, False)
+        return AvroStep(AvroOp.SEQUENCE, children=[_constant(encode_number(index)), branch])
+
+    def _choose_branch(self, reader: AvroType, writer: AvroType) -> int | None:
+        """The reader's first branch of the same type, or else the first that the writer's is promoted to."""
+        if reader not in self._branches:
+            names = self._branches[reader] = {}
+            branches = list(enumerate(reader.parts if reader.kind == "union" else [reader]))
+            for index, branch in branches:
+                names[branch.kind, f"={branch.name}"] = index
+            for index, branch in branches:
+                for name in (*branch.aliases, branch.name.rpartition(".")[2]):
+                    names.setdefault((branch.kind, name), index)
+        names = self._branches[reader]
+        for name in (f"={writer.name}", writer.name, writer.name.rpartition(".")[2]):
+            if (writer.kind, name) in names:
+                return names[writer.kind, name]
+        return min((names[to, to] for to in _PROMOTIONS.get(writer.kind, ()) if (to, to) in names), default=None)
+
+    def _resolve_matching(self, reader: AvroType | None, path: ValuePath, where: str, is_cut: bool) -> AvroStep:
+        writer = path.type
+        output = AvroOutput.SAME if reader else AvroOutput.NOTHING
+        if writer.parts:
+            item = self._resolve(reader and reader.parts[0], path.enter(writer.parts[0]), f"{where}[]")
+            if writer.kind == "map":
+                key = self._resolve_scalar(reader and _KEY, ValuePath(_KEY), where)
+                item = AvroStep(AvroOp.SEQUENCE, children=[key, item])
+            extent = None if reader or writer.kind == "map" else writer.parts[0].extent
+            return AvroStep(AvroOp.BLOCKS, where, PREFIXED if extent is None else extent, output, [item])
+        if writer.kind not in ("record", "enum"):
+            return self._resolve_scalar(reader, path, where)
+        if (reader, writer, is_cut) not in self._named:
+            step = self._named[reader, writer, is_cut] = AvroStep(AvroOp.SEQUENCE, where)
+            if writer.kind == "enum":
+                self._fill_enum(step, reader, path)
+            else:
+                self._later.append(partial(self._fill_record, step, reader, path, is_cut))
+        return self._named[reader, writer, is_cut]
+
+    def _fill_enum(self, step: AvroStep, reader: AvroType | None, path: ValuePath) -> None:
+        step.op, step.size, step.reason = AvroOp.SWITCH, _INT_BYTES, "an enum has no such symbol"
+        symbols = path.type.symbols
+        self._count(len(symbols))
+        if reader is None:
+            step.children = [_constant(b"")] * len(symbols)
+            return
+        known = {symbol: _constant(encode_number(index)) for index, symbol in enumerate(reader.symbols)}
+        self._count(len(known))
+        default = known.get(reader.default) if isinstance(reader.default, str) else None
+        if gone := [symbol for symbol in symbols if symbol not in known]:
+            listed = ", ".join(gone[:5]) + (", …" if gone[5:] else "")
+            if default:
+                self._report(ChangeVerdict.NOTE, step.where, f"{listed} will be read as {reader.default}", path)
+            else:
+                default = self._fail(step.where, f"the reader's enum lacks {listed}, and a default", path, gone[0])
+                default.reason = "the current enum lacks the symbol, and a default"
+        step.children = [found for symbol in symbols if (found := known.get(symbol, default))]
+
+    def _fill_record(self, step: AvroStep, reader: AvroType | None, path: ValuePath, is_cut: bool) -> None:
+        """The children read the writer's fields in their order, and then add defaults; REORDER sorts their output."""
+        written, wanted = path.type.fields, reader.fields if reader else []
+        self._count(len(wanted))
+        targets = _match_fields(wanted, written)
+        sources = {target.name: name for name, target in targets.items()}
+        added = [one for one in wanted if one.name not in sources]
+        kept = [one for one in wanted if not is_cut or one.name in (self._kept or ())]
+        ranks = {one.name: rank for rank, one in enumerate(kept)}
+        dropped = {str(one.type): one.name for one in written if one.name not in targets} if added else {}
+        ranked: list[tuple[int | None, AvroStep]] = []
+        for one in written:
+            target, inner = targets.get(one.name), path.enter(one.type, one.name)
+            if target and target.name in ranks:
+                ranked.append((ranks[target.name], self._resolve(target.type, inner, target.where)))
+            elif one.type.extent != 0:
+                ranked.append((None, self._resolve(None, inner, one.where)))
+        ranked += [(ranks[one.name], self._add_field(one, path, dropped)) for one in added if one.name in ranks]
+        step.children = [child for _, child in ranked]
+        order = [place for _, place in sorted((rank, at) for at, (rank, _) in enumerate(ranked) if rank is not None)]
+        if order != sorted(order):
+            step.op, step.size, step.data = AvroOp.REORDER, len(order), array("q", order).tobytes()
+
+    def _add_field(self, field: AvroField, path: ValuePath, dropped: dict[str, str]) -> AvroStep:
+        """The step for a field that the writer lacks. ``dropped``: by their types, the fields that the reader lacks."""
+        former = dropped.get(str(field.type))
+        advice = f'; if it is {former} renamed, give it "aliases": ["{former}"]' if former else ""
+        if field.default is NO_DEFAULT:
+            return self._fail(field.where, f"the writer lacks this field, and it has no default{advice}", path)
+        try:
+            encoded = self._encoder.encode(field.type, field.default, field.where, is_default=True)
+        except MisfitError as error:
+            return self._fail(field.where, f"the writer lacks this field, and its default is invalid ({error})", path)
+        self._count(len(encoded) // 8)
+        if former:
+            reason = f"it gets its default, and the values of {former} are dropped{advice}"
+            self._report(ChangeVerdict.NOTE, field.where, reason, path)
+        return _constant(encoded)
+
+    def _resolve_scalar(self, reader: AvroType | None, path: ValuePath, where: str) -> AvroStep:
+        writer, output = path.type, AvroOutput.NOTHING
+        checks = _list_checks(writer, where)
+        if reader:
+            if failure := self._compare_scalars(reader, path, where):
+                return failure
+            if _find_excess(reader, writer) is not None:
+                checks += _list_checks(reader, where)
+            output = AvroOutput.SAME if reader.kind == writer.kind else _WIDENED.get(reader.kind, AvroOutput.SAME)
+            if reader.kind in ("bytes", "string") and not reader.is_bare:
+                output = AvroOutput.WITH_LENGTH
+        if writer.kind == "boolean":
+            return AvroStep(AvroOp.BOOLEAN, where, 0, output, reason="a boolean is neither 0 nor 1")
+        if writer.kind in ("int", "long"):
+            return AvroStep(AvroOp.NUMBER, where, _INT_BYTES if writer.kind == "int" else _LONG_BYTES, output, checks)
+        size = REST if writer.is_bare else PREFIXED if writer.kind in ("bytes", "string") else writer.extent
+        return AvroStep(AvroOp.TEXT, where, writer.size if size is None else size, output, checks)
+
+    def _compare_scalars(self, reader: AvroType, path: ValuePath, where: str) -> AvroStep | None:
+        """Report how two scalars differ. Returns the step that fails, if no value may pass."""
+        writer = path.type
+        if reader.size != writer.size:
+            return self._fail(where, f"a fixed of {writer.size} bytes can't be read as one of {reader.size}", path)
+        change = f"{writer.label or writer.kind} would be read as {reader.label or reader.kind}"
+        if reader.label != writer.label and reader.has_known_meaning and writer.has_known_meaning:
+            return self._fail(where, f"{change}, which changes the meaning of its values", path)
+        if (excess := _find_excess(reader, writer)) is not None:
+            limit = f"{reader.precision} digits" if reader.precision else reader.logical or "UTF-8"
+            self._report(ChangeVerdict.BREAKING, where, f"the reader takes only {limit}, the writer more", path, excess)
+        elif reader.label and writer.label and reader.label != writer.label:
+            self._report(ChangeVerdict.UNKNOWN, where, f"{change}, and Sluice can't tell if they mean the same", path)
+        elif (writer.kind, reader.kind) in _ROUNDING:
+            self._report(ChangeVerdict.NOTE, where, f"{change}, which rounds large numbers", path)
+        elif reader.label != writer.label:
+            self._report(ChangeVerdict.NOTE, where, f"{change}; the stored values stay the same", path)
+        return None
+
+    def _fail(self, where: str, reason: str, path: ValuePath, value: Any = ANY_VALUE) -> AvroStep:
+        self._report(ChangeVerdict.BREAKING, where, reason, path, value)
+        return AvroStep(AvroOp.FAIL, where, reason=reason)
+
+    def _report(self, verdict: ChangeVerdict, where: str, reason: str, path: ValuePath, value: Any = ANY_VALUE) -> None:
+        self._count(len(reason) // 32)
+        self.findings.append(AvroFinding(verdict, where or "its top", reason, path, value))
+
+    def _count(self, steps: int) -> None:
+        self._steps += steps
+        if self._steps > _MOST_STEPS:
+            raise ValueError(f"reading one version with the other takes more than {_MOST_STEPS:,} steps")
+
+
+def _constant(data: bytes) -> AvroStep:
+    return AvroStep(AvroOp.CONSTANT, size=len(data), data=data)
+
+
+def _match_fields(wanted: list[AvroField], written: list[AvroField]) -> dict[str, AvroField]:
+    """The reader's field for each of the writer's that has one: that of the same name, or else with that alias."""
+    names = {one.name for one in written}
+    targets = {one.name: one for one in wanted if one.name in names}
+    for one in wanted:
+        free = [alias for alias in one.aliases if alias in names and alias not in targets]
+        if free and one.name not in names:
+            targets[free[0]] = one
+    return targets
+
+
+def _list_checks(scalar: AvroType, where: str) -> list[AvroStep]:
+    """The steps that test a scalar's content."""
+    if scalar.day:
+        return [AvroStep(AvroOp.BELOW, where, scalar.day, reason=_LOGICAL)]
+    if scalar.precision:
+        most = encode_unscaled(10**scalar.precision - 1)
+        bounds = most + encode_unscaled(1 - 10**scalar.precision, len(most))
+        return [AvroStep(AvroOp.DIGITS, where, len(most), data=bounds, reason=_LOGICAL)]
+    if scalar.kind != "string":
+        return []
+    uuid = [AvroStep(AvroOp.UUID, where, reason=_LOGICAL)] if scalar.logical else []
+    return [AvroStep(AvroOp.UTF8, where, reason="a string isn't UTF-8"), *uuid]
+
+
+def _find_excess(reader: AvroType, writer: AvroType) -> int | str | None:
+    """A value of the writer, in Avro's JSON, that fails the reader's checks; None if there is none."""
+    if reader.precision and writer.precision:
+        fits = reader.precision >= writer.precision
+        return None if fits else encode_unscaled(10**reader.precision, min(writer.size, 1000)).decode("latin-1")
+    if reader.precision:
+        return "\x7f" * min(writer.size, 1000)
+    if reader.kind == "string" and writer.kind == "bytes":
+        return "\xff"
+    if reader.logical != writer.logical and (reader.day or (reader.kind == "string" and reader.logical)):
+        return -1 if reader.day else ""
+    return None

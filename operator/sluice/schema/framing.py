@@ -1,0 +1,105 @@
+"""The bytes by which a key or value names its schema, in Confluent's wire format, and other framings by name.
+
+A frame is ``00`` and an id of four bytes, or ``01`` and a GUID of sixteen. For Protobuf the indexes of the message
+follow. It stands in a header, or else in front of the payload. `kafka/records/frames.py` finds those of whole batches.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+from uuid import UUID
+
+from sluice.schema.compiled import MisfitError
+
+VALUE_HEADER: Final = "__value_schema_id"
+KEY_HEADER: Final = "__key_schema_id"
+APICURIO_HEADER: Final = "apicurio.value."
+"""The prefix of the headers in which Apicurio's serializers name a value's schema."""
+MAGIC: Final = 0
+GUID_MAGIC: Final = 1
+PREFIX: Final = 5
+"""Bytes of a frame with an id: a zero and the id."""
+NO_FRAME: Final = "it doesn't begin with a zero byte and a schema's id (framing: Confluent)"
+
+_GUID_PREFIX: Final = 17
+_MOST_INDEXES: Final = 100
+_MOST_INDEX_BITS: Final = 28
+_APICURIO_PREFIX: Final = 9
+_GLUE_PREFIX: Final = 18
+_SINGLE_OBJECT_PREFIX: Final = 10
+
+
+@dataclass(frozen=True, slots=True)
+class Frame:
+    """A schema's id or GUID (``name``). ``indexes``: Protobuf's path to the message; empty for other formats."""
+
+    name: int | str
+    indexes: tuple[int, ...] = ()
+
+    def __str__(self) -> str:
+        return f"schema {'id' if isinstance(self.name, int) else 'GUID'} {self.name}"
+
+    def encode(self) -> bytes:
+        """The frame's bytes, as Confluent's serializers write them."""
+        name = self.name
+        head = b"\0" + name.to_bytes(4) if isinstance(name, int) else b"\1" + UUID(name).bytes
+        if not self.indexes:
+            return head
+        numbers = (0,) if self.indexes == (0,) else (len(self.indexes), *self.indexes)
+        return head + b"".join(map(_encode_number, numbers))
+
+
+def read_frame(data: bytes, *, indexed: bool = False, at: int = 0, end: int | None = None) -> tuple[Frame, int]:
+    """Parse the frame that begins ``data[at:end]``; ``indexed``: Protobuf's. Returns it, and the position after it.
+
+    Raises:
+        MisfitError: there is no frame.
+    """
+    end = len(data) if end is None else end
+    name: int | str
+    if end - at >= PREFIX and data[at] == MAGIC:
+        name, at = int.from_bytes(data[at + 1 : at + PREFIX]), at + PREFIX
+    elif end - at >= _GUID_PREFIX and data[at] == GUID_MAGIC:
+        name, at = str(UUID(bytes=data[at + 1 : at + _GUID_PREFIX])), at + _GUID_PREFIX
+    else:
+        raise MisfitError(NO_FRAME)
+    if not indexed:
+        return Frame(name), at
+    count, at = _read_number(data, at, end)
+    if count > _MOST_INDEXES:
+        raise MisfitError("the indexes of a Protobuf message don't follow its schema's id")
+    indexes = []
+    for _ in range(count):
+        index, at = _read_number(data, at, end)
+        indexes.append(index)
+    return Frame(name, tuple(indexes) or (0,)), at
+
+
+def _read_number(data: bytes, at: int, end: int) -> tuple[int, int]:
+    """A zigzag number that isn't negative, and the position after it."""
+    number = 0
+    for shift, byte in zip(range(0, _MOST_INDEX_BITS, 7), data[at : min(end, at + 4)], strict=False):
+        number |= (byte & 0x7F) << shift
+        if not byte & 0x80 and not number & 1:
+            return number >> 1, at + shift // 7 + 1
+    raise MisfitError("the indexes of a Protobuf message don't follow its schema's id")
+
+
+def _encode_number(number: int) -> bytes:
+    rest, encoded = number << 1, bytearray()
+    while rest >> 7:
+        encoded.append(rest & 0x7F | 0x80)
+        rest >>= 7
+    return bytes([*encoded, rest])
+
+
+def name_other_framing(value: bytes) -> str | None:
+    """The framing that an invalid value seems to have, if it is one that Sluice doesn't read."""
+    if len(value) >= _APICURIO_PREFIX and value[:PREFIX] == bytes(PREFIX):
+        return "Apicurio's id of 8 bytes"
+    if len(value) >= _GLUE_PREFIX and value[:2] in (b"\3\0", b"\3\5"):
+        return "the framing of AWS Glue's registry"
+    if len(value) >= _SINGLE_OBJECT_PREFIX and value[:2] == b"\xc3\1":
+        return "Avro's single-object encoding"
+    return None

@@ -1,0 +1,319 @@
+"""Compile a JSON Schema with its imports, and validate, read and convert values."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from datetime import timedelta
+from decimal import Decimal
+from functools import cached_property, lru_cache, reduce
+from operator import getitem
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import quote, unquote, urldefrag, urljoin
+
+from sluice.schema.child_process import LIMITS, run_child
+from sluice.schema.compiled import ExactValue, MisfitError, SchemaDifference, Violation
+from sluice.schema.texts import SchemaText, check_text_limits
+
+if TYPE_CHECKING:
+    from jsonschema_rs import Resolved, ValidationError, Validator
+
+_HOST: Final = "https://imports.invalid/"
+_BASE: Final = _HOST + "_/" * 8
+"""The address of a definition without ``$id``. Its folders keep ``../a.json`` and ``a.json`` apart."""
+_DEEPEST_SCHEMA: Final = 256
+_LIGHT_REFERENCES: Final = 10
+_LIGHT_PATTERNS: Final = 200
+"""A schema with more references, or characters in patterns, is compiled in a child process first."""
+_TRIAL: Final = """
+import json, jsonschema_rs, orjson
+from sluice.schema.json_schema import JsonSchema, SchemaText
+set_limits()
+try:
+    JsonSchema(SchemaText("JSONSchema", *json.load(sys.stdin.buffer)), is_trial=True).validate(b"null")
+except (ValueError, MemoryError) as error:
+    sys.exit(isinstance(error, MemoryError))
+"""
+_PATTERN_FAULTS: Final = (
+    (r"\(\?<?[=!]|\\[1-9]|\\k<", "look-around and back-references aren't supported, since patterns run in linear time"),
+    (
+        r"\[[^\]]*(\\[wdsWDS]-[^\]]|[^\[\\]-\\[wdsWDS])",
+        r"a hyphen beside a class such as \w is no range; write it as \-",
+    ),
+    (r"\{\d*,?\d{3,}\}", "it is too large when its repetitions are written out; limit the length with maxLength"),
+)
+
+
+class JsonSchema:
+    """A compiled JSON Schema. References lead to the schema itself or to its imports, and are never fetched."""
+
+    def __init__(self, text: SchemaText, *, is_trial: bool = False) -> None:
+        """Compile a schema, which may wait for a child process. Raises a ValueError with the location of a mistake."""
+        # Both are compiled: one core validates 375,000 records of 80 bytes a second, 8,000 with jsonschema and json.
+        import jsonschema_rs
+        import orjson
+
+        check_text_limits(text)
+        self.text = text
+        self._loads = orjson.loads
+        self._document = _parse_document(text.definition, "it")
+        self._imports = {name: _parse_document(file, f"the import {name}") for name, file in text.imports}
+        if not is_trial and _is_heavy([self._document, *self._imports.values()]) and not _passes_trial(text):
+            raise ValueError(f"compiling it takes more than {LIMITS}; use fewer or simpler patterns and references")
+        self._addresses: dict[str, str] = {}
+        self._add_base(urljoin(_BASE, _find_id(self._document)))
+        self._draft: int | None = None
+        try:
+            try:
+                self.validator = self._compile()
+            except jsonschema_rs.ValidationError as error:
+                if error.instance_path[-1:] != ["items"] or "$schema" in self._document:
+                    raise
+                self._draft = jsonschema_rs.Draft7  # as Confluent's registry assumes, in which `items` can be a list
+                self.validator = self._compile()
+        except jsonschema_rs.ValidationError as error:
+            files = {"": self._document} | {f"the import {name}: ": file for name, file in self._imports.items()}
+            file = next((name for name, document in files.items() if _has_fault(document, error)), "")
+            raise ValueError(file + _explain_schema_error(error)) from None
+
+    def _compile(self) -> Validator:
+        import jsonschema_rs as library
+
+        build = library.validator_for if self._draft is None else library.Draft7Validator
+        return build(
+            self._document,
+            validate_formats=self.text.checks_formats,
+            retriever=self._find_import,
+            base_uri=_BASE,
+            pattern_options=library.RegexOptions(),  # linear time
+        )
+
+    def _add_base(self, base: str) -> None:
+        for name in self._imports:
+            self._addresses.setdefault(_normalize(urljoin(base, name)), name)
+
+    def _find_import(self, address: str, /) -> Any:
+        """The import whose name, as a reference in any file so far, or whose ``$id`` is this address."""
+        by_id = (name for name, file in self._imports.items() if _normalize(_find_id(file)) == unquote(address))
+        if (name := self._addresses.get(unquote(address)) or next(by_id, None)) is None:
+            raise LookupError(address)
+        self._add_base(address)
+        document = self._imports[name]
+        if urljoin(address, _find_id(document)).rstrip("#") == address or isinstance(document, bool):
+            return document
+        # The library can't follow the references of a file that has two addresses.
+        return {word: part for word, part in document.items() if word not in ("$id", "id")}
+
+    @cached_property
+    def root(self) -> Resolved:
+        """The definition, with its draft and a resolver of its references."""
+        from jsonschema_rs import Registry
+
+        registry = Registry([(_BASE, self._document)], draft=self._draft, retriever=self._find_import)
+        return registry.resolver(_BASE).lookup("#")
+
+    def validate(self, payload: bytes) -> Violation | None:
+        """The violation of a payload that was written with this schema, or None."""
+        try:
+            value = self._loads(payload)
+        except ValueError as error:
+            return (f"it isn't JSON: {error}",) * 2
+        try:
+            if self.validator.is_valid(value):
+                return None
+            first = next(iter(self.validator.iter_errors(value)))
+        except ValueError as error:  # nested too deeply
+            return (f"it can't be validated: {error}",) * 2
+        where = _pointer(first.instance_path)
+        return (
+            f"it doesn't match the schema at {_pointer(first.schema_path) or 'its top'}",
+            f"at {where}: {first.message}" if where else first.message,
+        )
+
+    def make_reader(self, writer: JsonSchema) -> Callable[[bytes], Any]:
+        """A function that parses ``writer``'s payloads, after converting those that this schema rejects."""
+        convert, loads, is_valid = self.make_converter(writer), self._loads, self.validator.is_valid
+
+        def read(payload: bytes) -> Any:
+            try:
+                if is_valid(value := loads(payload)):
+                    return value
+            except ValueError:
+                pass  # `convert` says why
+            return loads(convert(payload))
+
+        return read
+
+    def read_exactly(self, payload: bytes) -> Any:
+        """Parse a valid payload without a loss. Raises MisfitError."""
+        return parse_exactly(self._require_valid(payload))
+
+    def make_converter(self, writer: JsonSchema) -> Callable[[bytes], bytes]:
+        """A function that keeps a valid payload, and adds the defaults of required properties that are missing."""
+
+        def convert(payload: bytes) -> bytes:
+            if self.validate(payload) is None:
+                return payload
+            if violation := writer.validate(payload):  # defaults must not hide a faulty record
+                raise MisfitError(violation[0])
+            return self._require_valid(self._add_defaults(payload))
+
+        return convert
+
+    def _add_defaults(self, payload: bytes) -> bytes:
+        import orjson
+
+        value = _parse_with(payload, orjson.Fragment)  # numbers keep their digits
+        for error in self.validator.iter_errors(self._loads(payload)):
+            if error.kind.name == "required":
+                name, parent = error.kind.as_dict()["property"], value
+                for step in error.instance_path:
+                    parent = parent[str(step) if isinstance(parent, dict) else step]
+                with suppress(KeyError):  # without a default, it stays invalid
+                    parent[name] = self._find_default(error, name)
+        try:
+            return orjson.dumps(value)
+        except TypeError:
+            raise MisfitError("it is nested too deeply to be converted") from None
+
+    def _find_default(self, error: ValidationError, name: str) -> Any:
+        from jsonschema_rs import ReferencingError
+
+        place = error.absolute_keyword_location or "#" + quote(_pointer(error.schema_path))
+        reference = place.removesuffix("/required") + quote(_pointer(["properties", name]))
+        found = self.root
+        with suppress(ReferencingError):
+            for _ in range(10):
+                found = found.resolver.lookup(reference)
+                contents = found.contents
+                if not isinstance(contents, dict):
+                    break
+                if "default" in contents:
+                    return contents["default"]
+                reference = str(contents["$ref"])
+        raise KeyError(name)
+
+    def encode(self, value: Any) -> bytes:
+        """An expression's result as JSON, with timestamps as RFC 3339. Raises MisfitError."""
+        import orjson
+
+        def export(part: object) -> Any:
+            if not isinstance(part, ExactValue) or isinstance(part.near, timedelta):
+                raise TypeError(type(part))
+            return orjson.Fragment(part.text) if part.nanos is None else part.text
+
+        try:
+            json.dumps(value, allow_nan=False, default=str)  # orjson would write NaN as null
+            options = orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATACLASS
+            return self._require_valid(orjson.dumps(value, export, options))
+        except (TypeError, ValueError, RecursionError):
+            raise MisfitError(
+                "it has a part that JSON can't hold, such as bytes, a duration, NaN or unknown fields"
+            ) from None
+
+    def _require_valid(self, payload: bytes) -> bytes:
+        if violation := self.validate(payload):
+            raise MisfitError(violation[0])
+        return payload
+
+    def compare(self, writer: JsonSchema) -> list[SchemaDifference]:
+        """The reasons that this schema rejects values that ``writer`` accepts, and notes."""
+        from sluice.schema.json_comparison import compare_json_schemas  # here, since workers never compare
+
+        parts = [(s.text.checks_formats, json.dumps([s._document, s._imports], sort_keys=True)) for s in (self, writer)]
+        return [] if parts[0] == parts[1] else compare_json_schemas(self, writer)
+
+
+def parse_exactly(payload: bytes) -> Any:
+    """Parse any JSON for a migration, with ExactValue for numbers that CEL would round. Raises MisfitError."""
+
+    def parse_number(text: str) -> Any:
+        if text.lstrip("-").isdigit():
+            return int(text) if -(2**63) <= int(text) < 2**64 else ExactValue(float(text), text)
+        return float(text) if Decimal(repr(float(text))) == Decimal(text) else ExactValue(float(text), text)
+
+    return _parse_with(payload, parse_number)
+
+
+def _parse_with(payload: bytes, parse_number: Callable[[str], Any]) -> Any:
+    import orjson
+
+    def make_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        if len(made := dict(pairs)) < len(pairs):
+            raise MisfitError("an object has a key twice, and would lose one of its values")
+        return made
+
+    try:
+        orjson.loads(payload)  # which is stricter
+        return json.loads(payload, parse_int=parse_number, parse_float=parse_number, object_pairs_hook=make_object)
+    except (ValueError, ArithmeticError, RecursionError):
+        raise MisfitError("it isn't JSON, or is nested too deeply") from None
+
+
+def _parse_document(text: str, subject: str) -> Any:
+    import orjson
+
+    try:
+        document = orjson.loads(text)
+    except orjson.JSONDecodeError as error:
+        raise ValueError(f"{subject} isn't JSON: {error}") from None
+    if not isinstance(document, dict | bool):
+        raise ValueError(f"{subject} has to be an object: {{…}}")
+    level: list[Any] = [document]
+    for _ in range(_DEEPEST_SCHEMA):
+        lists = (node.values() if isinstance(node, dict) else node for node in level if isinstance(node, dict | list))
+        if not (level := [child for children in lists for child in children]):
+            return document
+    raise ValueError(f"{subject} is nested deeper than {_DEEPEST_SCHEMA} levels")
+
+
+def _is_heavy(nodes: list[Any]) -> bool:
+    """Whether the library might take long to compile these documents: a few bytes can cost it minutes or gigabytes."""
+    references = patterns = 0
+    for node in nodes:  # which grows meanwhile
+        if isinstance(node, dict):
+            references += len(node.keys() & {"$ref", "$dynamicRef", "$recursiveRef"})
+            patterns += len(node["pattern"]) if isinstance(node.get("pattern"), str) else 0
+            patterns += sum(map(len, names)) if isinstance(names := node.get("patternProperties"), dict) else 0
+        nodes += node.values() if isinstance(node, dict) else node if isinstance(node, list) else ()
+    return references > _LIGHT_REFERENCES or patterns > _LIGHT_PATTERNS
+
+
+@lru_cache(256)
+def _passes_trial(text: SchemaText) -> bool:
+    return run_child(_TRIAL, data=json.dumps([text.definition, text.imports]).encode())[0] == 0
+
+
+def _normalize(address: str) -> str:
+    return unquote(urldefrag(address).url)
+
+
+def _find_id(document: Any) -> str:
+    found = document.get("$id", document.get("id")) if isinstance(document, dict) else None
+    return found if isinstance(found, str) else ""
+
+
+def _has_fault(document: Any, error: ValidationError) -> bool:
+    with suppress(LookupError, TypeError):
+        return bool(reduce(getitem, error.instance_path, document) == error.instance)
+    return False
+
+
+def _explain_schema_error(error: ValidationError) -> str:
+    message = error.message
+    if missing := re.search(r"LookupError: (\S+)", message):
+        message = f"it refers to {missing[1]}, which isn't among its imports; references are never fetched"
+    elif message.endswith('is not a "regex"'):
+        causes = (cause for sign, cause in _PATTERN_FAULTS if re.search(sign, message))
+        message += ": " + next(causes, "check its brackets and escapes")
+    elif error.instance_path[-1:] == ["items"] and isinstance(error.instance, list):
+        message += '; use prefixItems, or set "$schema" to "http://json-schema.org/draft-07/schema#"'
+    message = re.sub(re.escape(_HOST) + "(_/)*", "", message)
+    where = _pointer(error.instance_path)
+    return f"at {where}: {message}" if where else message
+
+
+def _pointer(path: Iterable[str | int]) -> str:
+    return "".join(f"/{str(part).replace('~', '~0').replace('/', '~1')}" for part in path)

@@ -1,0 +1,144 @@
+"""Compile a Protobuf schema with its imports, and validate, read and convert values."""
+
+from __future__ import annotations
+
+from base64 import b64decode, b64encode
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, cast
+
+from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorSet
+from google.protobuf.descriptor_pool import DescriptorPool
+from google.protobuf.message import DecodeError
+from google.protobuf.message_factory import GetMessageClass
+from google.protobuf.unknown_fields import UnknownFieldSet
+
+from sluice.schema.compiled import MisfitError, SchemaDifference, Violation
+from sluice.schema.protobuf_comparison import MessageComparison
+from sluice.schema.protobuf_files import compile_files
+from sluice.schema.protobuf_values import fill_message, view_message
+from sluice.schema.texts import SchemaText, check_text_limits
+
+
+class ProtobufSchema:
+    """One message of a compiled Protobuf schema.
+
+    Attributes:
+        descriptors: the compiled files, for `SchemaText.descriptors`.
+        message: the message's descriptor.
+        indexes: the path to the message in the definition, as Confluent's framing has it.
+    """
+
+    def __init__(self, text: SchemaText) -> None:
+        """Compile a schema; without descriptors, that waits for a child process. Raises a ValueError for a mistake."""
+        check_text_limits(text)
+        compiled = b64decode(text.descriptors) if text.descriptors else compile_files(text.definition, text.imports)
+        if isinstance(compiled, str):
+            raise ValueError(compiled)
+        self.descriptors = b64encode(compiled).decode()
+        self._pool, self._is_named = DescriptorPool(), text.message is not None
+        try:
+            files = FileDescriptorSet.FromString(compiled).file
+            for file in files:
+                self._pool.Add(file)
+        except (TypeError, DecodeError) as error:
+            raise ValueError(f"Protobuf's library refuses it: {error}") from None
+        self._names = dict(_list_messages(files[-1].message_type, files[-1].package, ()))
+        wanted = text.message.removeprefix(".") if text.message else self._names.get((0,))
+        if wanted is None:
+            raise ValueError("it has no message")
+        if wanted not in self._names.values():
+            raise ValueError(f"it has no message {wanted}; its messages are {', '.join(self._names.values())[:300]}")
+        self.indexes = next(indexes for indexes, name in self._names.items() if name == wanted)
+        self.message: Any = self._pool.FindMessageTypeByName(wanted)
+        try:
+            self._class: Any = GetMessageClass(self.message)
+        except RecursionError:
+            raise ValueError("its messages contain each other in a chain of more than about 400") from None
+
+    def find_message(self, indexes: Sequence[int]) -> str | None:
+        """The full name of the message that a frame's indexes lead to."""
+        return self._names.get(tuple(indexes))
+
+    def _parse(self, payload: bytes) -> Any:
+        try:
+            message = self._class.FromString(payload)
+        except DecodeError:
+            raise MisfitError(f"it isn't a {self.message.full_name} in Protobuf's encoding") from None
+        if not message.IsInitialized():
+            raise MisfitError(
+                f"the required field {message.FindInitializationErrors()[0].rpartition('.')[2]} is missing"
+            )
+        for unknown in cast(Any, UnknownFieldSet(message)):  # the parser puts there what doesn't fit its field
+            if field := self.message.fields_by_number.get(unknown.field_number):
+                raise MisfitError(f"{field.full_name} has a value of another type")
+        return message
+
+    def validate(self, payload: bytes) -> Violation | None:
+        """The violation of a payload, or None. Another message passes if its fields' numbers and encodings fit."""
+        try:
+            self._parse(payload)
+        except MisfitError as error:
+            return str(error), str(error)
+        return None
+
+    def _make_parser(self, writer: ProtobufSchema) -> Callable[[bytes], Any]:
+        comparison = MessageComparison()
+        comparison.compare_values(self.message, writer.message)
+        if not comparison.guards:
+            return self._parse
+
+        def parse(payload: bytes) -> Any:
+            comparison.check_message(writer._parse(payload))
+            return self._parse(payload)
+
+        return parse
+
+    def make_reader(self, writer: ProtobufSchema) -> Callable[[bytes], Any]:
+        """A function that decodes ``writer``'s payloads, or raises MisfitError if a breaking change affects one."""
+        parse = self._make_parser(writer)
+        return lambda payload: view_message(parse(payload))
+
+    def read_exactly(self, payload: bytes) -> Any:
+        """Decode a payload of this schema without a loss. Raises MisfitError."""
+        return view_message(self._parse(payload), exactly=True)
+
+    def make_converter(self, writer: ProtobufSchema) -> Callable[[bytes], bytes]:
+        """A function that checks ``writer``'s payloads as readers do. They keep their bytes, and so unknown fields."""
+        parse = self._make_parser(writer)
+
+        def convert(payload: bytes) -> bytes:
+            parse(payload)
+            return payload
+
+        return convert
+
+    def encode(self, value: Any) -> bytes:
+        """The payload of an expression's result. Raises MisfitError."""
+        message = self._class()
+        try:
+            fill_message(message, value)
+        except RecursionError:
+            raise MisfitError("it is nested too deeply") from None
+        payload: bytes = message.SerializePartialToString(deterministic=True)
+        self._parse(payload)
+        return payload
+
+    def compare(self, writer: ProtobufSchema) -> list[SchemaDifference]:
+        """The differences of the message; if none is named, also of the definition's other messages, by name."""
+        comparison = MessageComparison()
+        comparison.compare_values(self.message, writer.message)
+        for indexes, name in writer._names.items():
+            if not self._is_named and len(indexes) == 1 and indexes != writer.indexes:
+                reader = self._pool.FindMessageTypeByName(name) if name in self._names.values() else None
+                comparison.compare_other(reader, writer._pool.FindMessageTypeByName(name))
+        return comparison.differences
+
+
+def _list_messages(
+    messages: Sequence[DescriptorProto], scope: str, path: tuple[int, ...]
+) -> Iterator[tuple[tuple[int, ...], str]]:
+    for index, message in enumerate(messages):
+        if not message.options.map_entry:
+            name = f"{scope}.{message.name}".removeprefix(".")
+            yield (*path, index), name
+            yield from _list_messages(message.nested_type, name, (*path, index))

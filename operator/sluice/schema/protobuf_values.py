@@ -1,0 +1,136 @@
+"""Protobuf's messages as expressions see them, and back."""
+
+from __future__ import annotations
+
+import math
+import struct
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final, cast
+
+from google.protobuf import json_format
+from google.protobuf.unknown_fields import UnknownFieldSet
+
+from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
+
+TIMESTAMP: Final = "google.protobuf.Timestamp"
+DURATION: Final = "google.protobuf.Duration"
+_JSON: Final = {f"google.protobuf.{name}" for name in ("Struct", "Value", "ListValue")}
+_WRAPPERS: Final = {
+    f"google.protobuf.{name}Value"
+    for name in ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
+}
+_LARGEST_FLOAT: Final = 3.4028235e38
+_UNDECLARED: Final = "unknown fields"
+"""A key that no schema has, with a value that JSON lacks: so no encoder takes the message as a whole."""
+
+
+def is_map(field: Any) -> bool:
+    """Whether a field's descriptor is that of a map."""
+    return bool(field.message_type and field.message_type.GetOptions().map_entry)
+
+
+def view_message(message: Any, exactly: bool = False) -> Any:
+    """A message as a dict, or as the value that a well-known type stands for.
+
+    A field that can be unset (a message, ``optional``, in a ``oneof``) is then absent, unless it declares a default.
+    ``exactly``: times keep their nanoseconds, and a message with unknown fields or extensions is marked.
+    """
+    name = message.DESCRIPTOR.full_name
+    try:
+        if name in (TIMESTAMP, DURATION):
+            time = message.ToDatetime(UTC) if name == TIMESTAMP else message.ToTimedelta()
+            return keep_nanos(time, message.ToNanoseconds()) if exactly else time
+        if name in _JSON:
+            return json_format.MessageToDict(message)
+    except (ValueError, OverflowError, AttributeError, json_format.Error):
+        raise MisfitError(f"a {name} is out of its range") from None
+    if name in _WRAPPERS:
+        return message.value
+    view: dict[str, Any] = {}
+    if exactly and (len(cast(Any, UnknownFieldSet(message))) or any(f.is_extension for f, _ in message.ListFields())):
+        view[_UNDECLARED] = b""
+    for field in message.DESCRIPTOR.fields:
+        shows_default = field.has_default_value and not field.containing_oneof
+        if field.has_presence and not shows_default and not message.HasField(field.name):
+            continue
+        value = getattr(message, field.name)
+        if not field.message_type:
+            view[field.name] = list(value) if field.is_repeated else value
+        elif not field.is_repeated:
+            view[field.name] = view_message(value, exactly)
+        elif not is_map(field):
+            view[field.name] = [view_message(item, exactly) for item in value]
+        elif field.message_type.fields_by_name["value"].message_type:
+            view[field.name] = {key: view_message(value[key], exactly) for key in value}
+        else:
+            view[field.name] = dict(value)
+    return view
+
+
+def fill_message(message: Any, view: Any) -> None:
+    """Set an empty message to what `view_message` returns; null leaves a field unset. Raises MisfitError."""
+    name, fields = message.DESCRIPTOR.full_name, message.DESCRIPTOR.fields_by_name
+    message.SetInParent()
+    if name == TIMESTAMP and isinstance(view, datetime):
+        message.FromDatetime(view)
+    elif name == DURATION and isinstance(view, timedelta):
+        message.FromTimedelta(view)
+    elif isinstance(view, ExactValue) and name == {datetime: TIMESTAMP, timedelta: DURATION}.get(type(view.near)):
+        message.FromNanoseconds(view.nanos)
+    elif name in _JSON or (name in (TIMESTAMP, DURATION) and isinstance(view, str)):
+        try:
+            json_format.ParseDict(view, message)
+            if name in _JSON and json_format.MessageToDict(message) != view:
+                raise OverflowError(name)
+        except (json_format.Error, TypeError, ValueError, OverflowError):
+            raise MisfitError(f"it isn't a {name} in JSON, or has a number that a double rounds") from None
+    elif name in _WRAPPERS:
+        _fill_field(message, fields["value"], view)
+    elif not isinstance(view, dict):
+        raise MisfitError(f"a {name} can't be made of a value of the type {type(view).__name__}")
+    elif _UNDECLARED in view:
+        raise MisfitError(f"its {name} would lose fields that the source's schema lacks; name each field that you keep")
+    else:
+        for key, value in view.items():
+            if (field := fields.get(key) if isinstance(key, str) else None) is None:
+                raise MisfitError(f"it has a field that {name} doesn't have")
+            if value is not None or (field.message_type and field.message_type.full_name == "google.protobuf.Value"):
+                if field.containing_oneof and message.WhichOneof(field.containing_oneof.name):
+                    raise MisfitError(f"it sets two fields of the oneof {field.containing_oneof.full_name}")
+                _fill_field(message, field, value)
+
+
+def _fill_field(message: Any, field: Any, value: Any) -> None:
+    target = getattr(message, field.name)
+    fits_collection = isinstance(value, dict if is_map(field) else list)
+    try:
+        if not field.is_repeated and field.message_type:
+            fill_message(target, value)
+        elif not field.is_repeated:
+            setattr(message, field.name, _convert_scalar(field, value))
+        elif not fits_collection:
+            raise TypeError(field.name)
+        elif is_map(field) and (inner := field.message_type.fields_by_name["value"]).message_type is None:
+            target.update({key: _convert_scalar(inner, item) for key, item in value.items()})
+        elif is_map(field):
+            for key, item in value.items():
+                fill_message(target[key], item)
+        elif field.message_type:
+            for item in value:
+                fill_message(target.add(), item)
+        else:
+            target.extend([_convert_scalar(field, item) for item in value])
+    except (TypeError, ValueError, KeyError, OverflowError):
+        raise MisfitError(f"{field.full_name} has a value of another type, or out of its range") from None
+
+
+def _convert_scalar(field: Any, value: Any) -> Any:
+    """Refuse what Protobuf's library would change silently. An enum takes a name too."""
+    if isinstance(value, bool) != (field.type == field.TYPE_BOOL):
+        raise TypeError(field.name)
+    if field.type == field.TYPE_FLOAT and _LARGEST_FLOAT < abs(value) < math.inf:
+        raise OverflowError(field.name)
+    layout = {field.TYPE_FLOAT: "f", field.TYPE_DOUBLE: "d"}.get(field.type) if type(value) is int else None
+    if isinstance(value, ExactValue) or (layout and struct.unpack(layout, struct.pack(layout, value))[0] != value):
+        raise MisfitError(f"{field.full_name} can't hold its value exactly; {ROUNDING_ADVICE}")
+    return field.enum_type.values_by_name[value].number if field.enum_type and isinstance(value, str) else value

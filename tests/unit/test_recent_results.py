@@ -1,0 +1,37 @@
+"""The cache keeps what is in use, and forgets the rest."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sluice import recent_results
+from sluice.schema.schema import compile_schema
+from sluice.schema.texts import SchemaText
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(recent_results, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    return clock
+
+
+def test_a_result_stays_while_it_is_used_and_goes_ten_minutes_after_its_last_use(clock):
+    make = recent_results.cache_recent(10)(lambda name: [name])
+    present, former = make("present"), make("former")
+    for clock.now in range(0, 1000, 60):
+        assert make("present") is present
+    assert make("former") is not former
+
+
+def test_the_result_that_was_used_longest_ago_makes_room(clock):
+    make = recent_results.cache_recent(2)(lambda name: [name])
+    first, second = make("first"), make("second")
+    make("first")
+    make("third")
+    assert make("first") is first
+    assert make("second") is not second
+
+
+def test_a_schema_in_use_is_compiled_once():
+    assert compile_schema(SchemaText("Avro", '"long"')) is compile_schema(SchemaText("Avro", '"long"'))
