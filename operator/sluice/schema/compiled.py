@@ -10,6 +10,10 @@ from enum import StrEnum
 from typing import Any, Final, Protocol, Self
 
 ROUNDING_ADVICE: Final = "to round it, use double(), timestamp() or duration()"
+DIVISION_ADVICE: Final = (
+    "a division of whole numbers has dropped its remainder; to keep it, divide by a double, as in value.cents / 100.0,"
+    " and to drop it, put int() around the division"
+)
 
 
 class MisfitError(Exception):
@@ -33,12 +37,14 @@ class SchemaDifference:
     """A difference between a reader's and a writer's schema.
 
     ``field``: its place, such as ``Order.price``. ``example``: a value of the writer that would break, as JSON.
+    ``is_converted``: a migration's rules convert all values that it affects, so it breaks only readers.
     """
 
     verdict: ChangeVerdict
     field: str
     reason: str
     example: str | None = None
+    is_converted: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +57,10 @@ class ExactValue:
     near: datetime | timedelta | float
     text: str
     nanos: int | None = None
+
+
+class TruncatedQuotient(int):
+    """In a migration, the result of a division of whole numbers that had a remainder. No fraction is made of it."""
 
 
 def keep_nanos(near: datetime | timedelta, nanos: int) -> datetime | timedelta | ExactValue:
