@@ -83,6 +83,14 @@ async def list_groups(
     return sources.sign(GroupListing(await read_group_rows(sources, bodies)))
 
 
+async def describe_group_by_id(
+    kube: Kube | None, session: KafkaSession | None, namespace: str, cluster: Key | None, name: str
+) -> GroupDetails:
+    """As `describe_group`, for the group that has this id in Kafka. Its ConsumerGroup may be in any namespace."""
+    sources = ListingSources(kube, session, namespace, cluster)
+    return await describe_group(sources, name, (await sources.list_objects("ConsumerGroup", needed=True)).get(name))
+
+
 async def describe_group(sources: ListingSources, name: str, body: Body | None) -> GroupDetails:
     """Members, and the lag in each partition, of the group that has this id and this ConsumerGroup.
 
