@@ -37,8 +37,15 @@ class ExpressionError(Exception):
     """The expression can't be evaluated for a record, and ``onError`` is ``Fail``."""
 
 
-def is_selected(select, record):
-    """Whether ``spec.select`` takes a record, apart from ``latestPerKey``. Raises `ExpressionError`."""
+class _NoFrameError(ValueError):
+    """A value that has to begin with a schema id doesn't."""
+
+
+def is_selected(select, record, unevaluated=None):
+    """Whether ``spec.select`` takes a record, apart from ``latestPerKey``. Raises `ExpressionError`.
+
+    If ``onError`` decides instead, the record's offset and the cause are added to the dict ``unevaluated``.
+    """
     if "key" in select and not _matches(select["key"], record.key):
         return False
     if not all(_has_header(condition, record.headers) for condition in select.get("headers", ())):
@@ -51,7 +58,18 @@ def is_selected(select, record):
     except (ValueError, KeyError, TypeError) as error:
         if rule.get("onError", "Fail") == "Fail":
             raise ExpressionError from error
+        if unevaluated is not None:
+            unevaluated[record.offset] = _name_cause(error, record)
         return rule["onError"] == "Include"
+
+
+def _name_cause(error, record):
+    """The cause in "Records that can't be evaluated" of docs/guides/replay-select.md."""
+    if isinstance(error, ValueError):
+        return "SchemaMismatch" if isinstance(error, _NoFrameError) else "NotJSON"
+    if isinstance(error, KeyError):
+        return "MissingField"
+    return "Tombstone" if record.value is None else "NullValue" if "NoneType" in str(error) else "WrongType"
 
 
 def is_replayed(record):
@@ -63,7 +81,7 @@ def read_json(value, *, is_framed):
     if value is None:
         return None
     if is_framed and not value.startswith(b"\0"):
-        raise ValueError("the value has no schema id")
+        raise _NoFrameError
     return json.loads(value[_FRAME_BYTES * is_framed :].decode())
 
 

@@ -13,6 +13,20 @@ class OnError(StrEnum):
     INCLUDE = "Include"
 
 
+class ExpressionProblem(StrEnum):
+    """The cause for which an expression has no result for a record. With `DifferentTypes` it has a doubtful one."""
+
+    NOT_JSON = "NotJSON"
+    UNKNOWN_SCHEMA_ID = "UnknownSchemaId"
+    SCHEMA_MISMATCH = "SchemaMismatch"
+    TOMBSTONE = "Tombstone"
+    MISSING_FIELD = "MissingField"
+    NULL_VALUE = "NullValue"
+    WRONG_TYPE = "WrongType"
+    OTHER = "Other"
+    DIFFERENT_TYPES = "DifferentTypes"
+
+
 class OnExpired(StrEnum):
     """Policy for a replay whose source deletes records before they are copied."""
 

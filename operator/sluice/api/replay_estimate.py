@@ -6,6 +6,7 @@ from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
 from sluice.api.record_text import RecordText
+from sluice.api.replay_progress import ProblemRecords
 
 
 class SampleRecord(Model):
@@ -40,6 +41,10 @@ class ReplayEstimate(Model):
     )
     bytes: int = Field(description="About how many bytes would be written, counted in compressed record batches.")
     invalid: int = Field(default=0, description="With `validation`: about how many records are invalid.")
+    expression_problems: list[ProblemRecords] | None = Field(
+        default=None,
+        description="About how many records the expression in `select.value` can't be evaluated for, by cause, and in about how many it compares different types. Rare causes may be missing from the sample.",
+    )
     seconds: int | None = Field(
         default=None,
         description="About how long the replay would take after its workers have started, in seconds. It is based on `pace` or on the usual speed of workers; brokers may be slower. Missing if `pace.original.longestGapSeconds` is set.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
+from sluice.api.choices import ExpressionProblem
 from sluice.api.replay_validation import InvalidRecord
 
 
@@ -18,6 +19,21 @@ class ReplayOutage(Model):
     message: str = Field(description="The latest error.")
 
 
+class ProblemRecords(Model):
+    """The records that give the expression in `select.value` the same kind of problem, and one example."""
+
+    cause: ExpressionProblem = Field(
+        description="With `DifferentTypes`, the expression has a result, but has compared values of different types, which are never equal. With the other causes, it can't be evaluated."
+    )
+    records: int = Field(description="Number of records.")
+    topic: str | None = Field(
+        default=None, description="Source topic of the example. Present only if the replay has several."
+    )
+    partition: int = Field(description="Partition of the example.")
+    offset: int = Field(description="Offset of the example.")
+    reason: str = Field(description="The problem of the example. It doesn't quote the record.")
+
+
 class ReplayProgress(Model):
     """Progress of the replay, from the committed positions."""
 
@@ -26,6 +42,14 @@ class ReplayProgress(Model):
     records: int = Field(description="Records written to the target.")
     bytes: int = Field(description="Bytes of record batches written to the target.")
     filtered: int = Field(default=0, description="Records that `select` or `excludeReplayed` left out.")
+    unevaluated: int = Field(
+        default=0,
+        description="Records for which the expression in `select.value` can't be evaluated. With `onError: Exclude`, they are also counted in `filtered`.",
+    )
+    expression_problems: list[ProblemRecords] | None = Field(
+        default=None,
+        description="The records of `unevaluated` by cause, and those in which the expression has compared different types. `kubectl sluice replay report` prints the command that lists the unevaluated ones.",
+    )
     superseded: int = Field(
         default=0,
         description="Records that `ordering: SkipSuperseded` left out, because the target has newer records with their keys.",

@@ -84,7 +84,7 @@ class ValueSelection(Model):
     )
     on_error: OnError = Field(
         default=OnError.FAIL,
-        description="What to do with a record for which the expression can't be evaluated, because its value can't be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record. `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected.",
+        description="What to do with a record for which the expression can't be evaluated, because its value can't be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record. `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected. With both, `status.progress.expressionProblems` counts such records by cause.",
     )
 
 

@@ -11,6 +11,7 @@ from sluice.cel.operations import (
     STEPS_LEFT,
     NotEvaluatedError,
     Scope,
+    WrongTypeError,
     export_result,
     name_type,
 )
@@ -60,7 +61,7 @@ def compile_cel_value(text: str) -> Expression:
 
 def _check_result(_: Scope, result: Any) -> bool:
     if type(result) is not bool:
-        raise NotEvaluatedError(f"its result is {name_type(result)}, not true or false")
+        raise WrongTypeError(f"its result is {name_type(result)}, not true or false")
     return result
 
 

@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import Any, Final, NamedTuple
 from zoneinfo import ZoneInfo
 
+from sluice.api.choices import ExpressionProblem
 from sluice.cel.regex import compile_regex
 from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue
 
@@ -26,9 +27,25 @@ Scope = dict[str, Any]
 class NotEvaluatedError(Exception):
     """A CEL expression can't be evaluated for a record. The message reveals nothing of the record's content."""
 
+    problem = ExpressionProblem.OTHER
+
+
+class MissingFieldError(NotEvaluatedError):
+    """A map lacks a key, or a list an element."""
+
+    problem = ExpressionProblem.MISSING_FIELD
+
+
+class WrongTypeError(NotEvaluatedError):
+    """An operation got a value of a type that it can't take."""
+
+    problem = ExpressionProblem.WRONG_TYPE
+
 
 class NullUsedError(NotEvaluatedError):
     """An operation got a null that it can't take."""
+
+    problem = ExpressionProblem.NULL_VALUE
 
 
 class TooCostlyError(Exception):
@@ -96,7 +113,7 @@ def refuse_types(name: str, *values: Any) -> NotEvaluatedError:
     """The error of an operation that doesn't exist for the types of its values."""
     types = " and ".join(name_type(value).removesuffix("_type") for value in values)
     advice = f"; {ROUNDING_ADVICE}" if ExactValue in map(type, values) else ""
-    return (NullUsedError if None in values else NotEvaluatedError)(f"{name} can't be applied to {types}{advice}")
+    return (NullUsedError if None in values else WrongTypeError)(f"{name} can't be applied to {types}{advice}")
 
 
 def are_equal(scope: Scope, a: Any, b: Any) -> bool:

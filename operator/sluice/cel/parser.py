@@ -15,6 +15,7 @@ from sluice.cel.operations import (
     TYPE_NAMES,
     CelOptional,
     CelType,
+    MissingFieldError,
     NotEvaluatedError,
     NullUsedError,
     Scope,
@@ -376,7 +377,7 @@ def _make_lookup(parent: Node, key: Node, label: str, optional: bool) -> Node:
         if maybe:
             return CelOptional() if found is _ABSENT or found is None else CelOptional(True, found)
         if found is _ABSENT:
-            raise NotEvaluatedError(f"{'an element' if type(within) is list else label} is missing")
+            raise MissingFieldError(f"{'an element' if type(within) is list else label} is missing")
         return found
 
     return look_up

@@ -18,6 +18,7 @@ from sluice.api.reasons import Reason
 from sluice.api.record_text import record_texts
 from sluice.api.replay import ReplayProgress
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_progress import ProblemRecords
 from sluice.api.replay_validation import InvalidRecord
 from sluice.journal.internal_topic import InternalTopic, InternalTopicState, compact_json
 from sluice.kafka.admin.client import KafkaAdmin
@@ -25,6 +26,7 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.record_redaction import redact_record_texts
 from sluice.plan.replay.planning.earlier_replays import ReplayHashes
+from sluice.plan.replay.position.expression_problems import count_unevaluated
 from sluice.plan.replay.position.offset_metadata import NOTHING, NUMBERS, Counts
 from sluice.schema.schema import NO_SCHEMAS, Schemas
 
@@ -103,6 +105,8 @@ class LedgerEntry:
     """Source names in the records' provenance headers, empty without headers; None in entries of older releases."""
     restored: bool = False
     """It ran before its cluster was restored. The plan's ranges are those that it may have copied, in new offsets."""
+    problems: tuple[ProblemRecords, ...] = ()
+    """The records that gave the selection's expression a problem, from the replay's completion or cancellation."""
 
     @property
     def record_key(self) -> str:
@@ -116,11 +120,13 @@ class LedgerEntry:
             return entry
         counts = Counts(**{name: getattr(measured, name) for name in NUMBERS})
         positions = tuple(measured.positions) if state is LedgerState.CANCELLED else ()
-        return replace(entry, counts=counts, invalid_records=tuple(measured.invalid_records), positions=positions)
+        invalid, problems = tuple(measured.invalid_records), tuple(measured.expression_problems or ())
+        return replace(entry, counts=counts, invalid_records=invalid, positions=positions, problems=problems)
 
     def apply_counts(self, measured: ReplayProgress) -> ReplayProgress:
         """A copy of ``measured`` with this entry's record counts and invalid records."""
         counted: dict[str, Any] = {name: getattr(self.counts, name) for name in NUMBERS}
+        counted |= {"unevaluated": count_unevaluated(self.problems), "expression_problems": list(self.problems) or None}
         return measured.model_copy(update={**counted, "invalid_records": list(self.invalid_records)})
 
     def to_json(self) -> str:
@@ -128,6 +134,7 @@ class LedgerEntry:
         plan, more = serialize_plan(self.plan)
         has_ended = self.state not in (LedgerState.PLANNED, LedgerState.STARTED)
         invalid = [*map(_serialize_invalid_record, self.invalid_records)]
+        problems = [one.model_dump(mode="json", by_alias=True, exclude_none=True) for one in self.problems]
         return compact_json(
             {
                 "state": self.state.value,
@@ -138,6 +145,7 @@ class LedgerEntry:
                 "at": self.at,
                 **{name: count for name in NUMBERS if (count := getattr(self.counts, name)) or name in _ALWAYS},
                 **({"invalidRecords": invalid} if invalid else {}),
+                **({"expressionProblems": problems} if problems else {}),
                 **({} if has_ended else _serialize_schemas(self.schemas)),
                 **({"successor": self.successor} if self.successor else {}),
                 **({"likeness": self.likeness.as_json()} if self.likeness else {}),
@@ -175,6 +183,7 @@ class LedgerEntry:
                 leader_epochs=tuple(value.get("leaderEpochs", ())),
                 marked_as=tuple(value["markedAs"]) if "markedAs" in value else None,
                 restored=value.get("restored", False),
+                problems=tuple(map(ProblemRecords.model_validate, value.get("expressionProblems", ()))),
             )
         except KeyError as error:
             raise ValueError(f"the ledger's entry {key} lacks {error}") from error

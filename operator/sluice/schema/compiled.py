@@ -20,6 +20,16 @@ class MisfitError(Exception):
     """A value doesn't match its schema. The message names the place in the schema, and quotes no data."""
 
 
+class NotJsonError(MisfitError):
+    """A value that has to be JSON is something else."""
+
+
+class UnknownSchemaIdError(MisfitError):
+    """A value's frame names no version of the topic's schema."""
+
+
+NOT_JSON: Final = "it isn't JSON"
+
 Violation = tuple[str, str]
 """The reason that a value is invalid, twice: without any of its content, and in detail."""
 

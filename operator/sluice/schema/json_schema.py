@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
 from sluice.schema.child_process import LIMITS, run_child
-from sluice.schema.compiled import ExactValue, MisfitError, SchemaDifference, Violation
+from sluice.schema.compiled import NOT_JSON, ExactValue, MisfitError, NotJsonError, SchemaDifference, Violation
 from sluice.schema.texts import SchemaText, check_text_limits
 
 if TYPE_CHECKING:
@@ -119,7 +119,7 @@ class JsonSchema:
         try:
             value = self._loads(payload)
         except ValueError as error:
-            return (f"it isn't JSON: {error}",) * 2
+            return (f"{NOT_JSON}: {error}",) * 2
         try:
             if self.validator.is_valid(value):
                 return None
@@ -157,7 +157,7 @@ class JsonSchema:
             if self.validate(payload) is None:
                 return payload
             if violation := writer.validate(payload):  # defaults must not hide a faulty record
-                raise MisfitError(violation[0])
+                raise (NotJsonError if violation[0].startswith(NOT_JSON) else MisfitError)(violation[0])
             return self._require_valid(self._add_defaults(payload))
 
         return convert

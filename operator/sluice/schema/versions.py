@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from sluice.api.choices import Framing, SchemaFormat
-from sluice.schema.compiled import CompiledSchema, MisfitError, Violation
+from sluice.schema.compiled import CompiledSchema, MisfitError, UnknownSchemaIdError, Violation
 from sluice.schema.framing import APICURIO_HEADER, MAGIC, NO_FRAME, PREFIX, VALUE_HEADER, Frame, name_other_framing
 from sluice.schema.schema import Schema, compile_schema
 from sluice.schema.texts import SchemaVersion
@@ -46,9 +46,11 @@ class VersionFinder:
         if (version := self._by_name.get(frame.name)) is not None:
             return version
         if self.listed:
-            raise MisfitError(f"it was written with {frame}, which isn't among the versions of the topic's schema")
+            raise UnknownSchemaIdError(
+                f"it was written with {frame}, which isn't among the versions of the topic's schema"
+            )
         if self.current.id is not None:
-            raise MisfitError(f"it was written with {frame}, and the topic's schema has {self.current.id}")
+            raise UnknownSchemaIdError(f"it was written with {frame}, and the topic's schema has {self.current.id}")
         return self.current
 
     def compile(self, version: SchemaVersion) -> CompiledSchema:

@@ -94,7 +94,7 @@ class DryRunResult:
     def from_json(cls, text: str) -> DryRunResult:
         """Parse the dry run's result."""
         value = json.loads(text)
-        return cls(tuple(SampledBatch(**row) for row in value["batches"]), tuple(value["samples"]), value["problem"])
+        return cls(tuple(map(SampledBatch.read, value["batches"])), tuple(value["samples"]), value["problem"])
 
 
 def run_trial(trial: DryRunInput) -> DryRunResult:
@@ -128,14 +128,16 @@ def _sample_batch(
     opener = BatchOpener(
         sample.end, sample.from_ms, sample.to_ms, rules, _ANY, where, f"{sample.topic}/{sample.partition}"
     )
-    columns, _, taken = opener.opened(BatchColumns.of([batch]), sample.start)
+    columns, problems, taken = opener.opened(BatchColumns.of([batch]), sample.start)
     inside = (columns.offsets >= sample.start) & (columns.offsets < sample.end)
     records = int(inside.sum())
     columns, chosen, invalid = _choose_records(trial, sample, columns, taken, where)
     shown = [_describe_record(trial, sample, columns, index) for index in chosen[:_SAMPLES_EACH]]
     size = len(batch.view) * records // batch.records
     latest = int(columns.timestamps[inside].max()) if records else batch.max_timestamp
-    return SampledBatch(offsets, records, len(chosen), invalid, size, latest, sample.met), shown
+    place = (sample.topic if len(trial.rules) > 1 else "", sample.partition)
+    located = tuple((place, problem) for problem in problems)
+    return SampledBatch(offsets, records, len(chosen), invalid, size, latest, sample.met, located), shown
 
 
 def _choose_records(

@@ -240,5 +240,5 @@ def main(
     if counts is None:
         return report_exit(ExitCode.STOPPED, {"result": "stopped"})
     seconds = round(time.monotonic() - started, 3)
-    done = {name: count for name, count in asdict(counts).items() if name != "samples"}
+    done = {name: count for name, count in asdict(counts).items() if name not in ("samples", "problems")}
     return report_exit(ExitCode.DONE, {"result": "done", **done, "seconds": seconds})

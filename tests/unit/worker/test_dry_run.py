@@ -10,8 +10,9 @@ from dataclasses import replace
 import pytest
 
 from sluice.api.replay_estimate import SampleRecord
+from sluice.cli.replay.plan_output import estimate_lines
 from sluice.kafka.records.compression import ZSTD
-from sluice.plan.replay.planning.estimate import SampledBatch
+from sluice.plan.replay.planning.estimate import SampledBatch, estimate_replay
 from sluice.schema.schema import Schema
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult, run_trial
 from sluice.worker.selection.record_rules import (
@@ -24,12 +25,28 @@ from sluice.worker.selection.record_rules import (
     ValueRule,
 )
 from tests.unit.kafka.records.test_batches import Row, built
+from tests.unit.plan.replay.planning.test_frozen_plan import spec
 
 ROWS: list[Row] = [(b"k%d" % (n % 2), b'{"n": %d}' % n, [("trace", b"t")], 1_000 * n) for n in range(10)]
 
 
 def specimen(rows: list[Row] = ROWS, **times: int) -> DryRunBatch:
     return DryRunBatch("orders", 3, bytes(built(rows, base_offset=70, codec=ZSTD)), **times)
+
+
+def test_it_estimates_the_records_that_cannot_be_evaluated_by_cause() -> None:
+    rules = RecordRules(expression=ExpressionRule("value.n > 4", False, "Exclude"))
+    rows: list[Row] = [*ROWS[:7], (b"k", b"{}", [], 0), (b"k", b"<xml/>", [], 0), (b"k", b"", [], 0)]
+    found = DryRunResult.from_json(run_trial(DryRunInput({"orders": rules}, (specimen(rows),))).to_json())
+    estimate = estimate_replay(spec(), 1000, 1, found.batches)
+    assert [(one.cause, one.records, one.partition, one.offset) for one in estimate.expression_problems or ()] == [
+        ("NotJSON", 200, 3, 78),
+        ("MissingField", 100, 3, 77),
+    ]
+    assert list(estimate_lines(estimate))[1] == (
+        "about 300 records would be left out, because the expression can't be evaluated for them: 200 aren't JSON"
+        " (NotJSON), 100 lack a field (MissingField)"
+    )
 
 
 def test_it_counts_what_workers_would_take_and_shows_some() -> None:

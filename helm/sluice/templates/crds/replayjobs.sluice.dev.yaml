@@ -1168,7 +1168,8 @@ spec:
                       onError:
                         description: 'What to do with a record for which the expression can''t be evaluated, because its value
                           can''t be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record.
-                          `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected.'
+                          `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected. With
+                          both, `status.progress.expressionProblems` counts such records by cause.'
                         enum:
                         - Fail
                         - Exclude
@@ -2267,6 +2268,53 @@ spec:
                     description: 'With `validation`: about how many records are invalid.'
                     type: integer
                     format: int64
+                  expressionProblems:
+                    items:
+                      description: The records that give the expression in `select.value` the same kind of problem, and one
+                        example.
+                      properties:
+                        cause:
+                          description: With `DifferentTypes`, the expression has a result, but has compared values of different
+                            types, which are never equal. With the other causes, it can't be evaluated.
+                          enum: &id010
+                          - NotJSON
+                          - UnknownSchemaId
+                          - SchemaMismatch
+                          - Tombstone
+                          - MissingField
+                          - NullValue
+                          - WrongType
+                          - Other
+                          - DifferentTypes
+                          type: string
+                        records:
+                          description: Number of records.
+                          type: integer
+                          format: int64
+                        topic:
+                          type: string
+                          description: Source topic of the example. Present only if the replay has several.
+                        partition:
+                          description: Partition of the example.
+                          type: integer
+                          format: int64
+                        offset:
+                          description: Offset of the example.
+                          type: integer
+                          format: int64
+                        reason:
+                          description: The problem of the example. It doesn't quote the record.
+                          type: string
+                      required: &id011
+                      - cause
+                      - records
+                      - partition
+                      - offset
+                      - reason
+                      type: object
+                    type: array
+                    description: About how many records the expression in `select.value` can't be evaluated for, by cause,
+                      and in about how many it compares different types. Rare causes may be missing from the sample.
                   seconds:
                     type: integer
                     description: About how long the replay would take after its workers have started, in seconds. It is based
@@ -2425,6 +2473,45 @@ spec:
                     description: Records that `select` or `excludeReplayed` left out.
                     type: integer
                     format: int64
+                  unevaluated:
+                    default: 0
+                    description: 'Records for which the expression in `select.value` can''t be evaluated. With `onError: Exclude`,
+                      they are also counted in `filtered`.'
+                    type: integer
+                    format: int64
+                  expressionProblems:
+                    items:
+                      description: The records that give the expression in `select.value` the same kind of problem, and one
+                        example.
+                      properties:
+                        cause:
+                          description: With `DifferentTypes`, the expression has a result, but has compared values of different
+                            types, which are never equal. With the other causes, it can't be evaluated.
+                          enum: *id010
+                          type: string
+                        records:
+                          description: Number of records.
+                          type: integer
+                          format: int64
+                        topic:
+                          type: string
+                          description: Source topic of the example. Present only if the replay has several.
+                        partition:
+                          description: Partition of the example.
+                          type: integer
+                          format: int64
+                        offset:
+                          description: Offset of the example.
+                          type: integer
+                          format: int64
+                        reason:
+                          description: The problem of the example. It doesn't quote the record.
+                          type: string
+                      required: *id011
+                      type: object
+                    type: array
+                    description: The records of `unevaluated` by cause, and those in which the expression has compared different
+                      types. `kubectl sluice replay report` prints the command that lists the unevaluated ones.
                   superseded:
                     default: 0
                     description: 'Records that `ordering: SkipSuperseded` left out, because the target has newer records with

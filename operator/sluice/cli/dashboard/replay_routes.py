@@ -27,6 +27,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.approval import REQUESTED_BY, read_approvals
 from sluice.plan.replay.control import ControlAct
+from sluice.plan.replay.expression_report import selects_unevaluated
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
 
 _PLAN_SECONDS: Final = 45
@@ -208,7 +209,7 @@ def _detail(job: ReplayJob) -> dict[str, Any]:
         lines += rewind_lines(job.spec.rewind.group, status.rewind)
     elif status.plan is not None:
         lines += plan_lines(describe_sources(job.spec), describe_targets(job.spec), status.plan, job.spec.pace)
-    lines += estimate_lines(status.estimate) if status.estimate else ()
+    lines += estimate_lines(status.estimate, included=selects_unevaluated(job.spec)) if status.estimate else ()
     if job.unknown:
         lines.append(f"warning: this version doesn't know spec.{', spec.'.join(job.unknown)}: upgrade the command")
     recorded = [approval.user for approval in read_approvals(job.annotations) if approval.plan_hash == status.plan_hash]

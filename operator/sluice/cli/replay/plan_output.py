@@ -20,6 +20,7 @@ from sluice.api.replay_rewind import RewindStatus
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import format_duration, format_output, print_table
 from sluice.kube.client import Kube
+from sluice.plan.replay.expression_report import describe_problems, selects_unevaluated
 from sluice.plan.replay.planning.conversion import describe_version
 from sluice.plan.replay.planning.range_and_target_warnings import describe_unread_offsets
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
@@ -59,7 +60,7 @@ def print_plan(job: ReplayJob) -> int:
     print_lines(*plan_lines(describe_sources(job.spec), describe_targets(job.spec), job.status.plan, job.spec.pace))
     print_table(plan_table(job.status.plan))
     if (expected := job.status.estimate) is not None:
-        print_lines(*estimate_lines(expected))
+        print_lines(*estimate_lines(expected, included=selects_unevaluated(job.spec)))
         print_table(sample_table(expected))
     return 0
 
@@ -161,8 +162,8 @@ def plan_table(found: ReplayPlan) -> Table:
     return table
 
 
-def estimate_lines(found: ReplayEstimate) -> Iterator[str]:
-    """The estimate of a dry run, in sentences."""
+def estimate_lines(found: ReplayEstimate, *, included: bool = False) -> Iterator[str]:
+    """The estimate of a dry run, in sentences. ``included`` is the result of `selects_unevaluated`."""
     text = f"it would write about {format_count(found.records, 'record')} and {format_count(found.bytes, 'byte')}"
     if found.seconds is not None:
         whole = found.seconds + _START_SECONDS
@@ -170,6 +171,7 @@ def estimate_lines(found: ReplayEstimate) -> Iterator[str]:
     yield f"{text} (estimated from {format_count(found.looked_at, 'record')} from all over the range)"
     if found.invalid:
         yield f"about {format_count(found.invalid, 'record', 'are')} invalid"
+    yield from describe_problems(found.expression_problems or (), included=included, estimated=True)
     if found.problem:
         yield f"the replay would fail: {found.problem}"
 

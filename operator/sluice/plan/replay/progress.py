@@ -15,6 +15,8 @@ from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.api.replay_progress import ReplayOutage
 from sluice.api.replay_validation import InvalidRecord
 from sluice.manifests.workers import OUTAGE_EXIT_CODES
+from sluice.plan.replay.expression_report import total_problems
+from sluice.plan.replay.position.expression_problems import count_unevaluated
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, NOTHING, NUMBERS, Counts, PartitionOwner
 from sluice.plan.replay.position.pause import WorkerPause
 from sluice.plan.replay.position.restore_note import NO_NOTE, DamagedRange, RestoreNote
@@ -170,11 +172,14 @@ def measure_progress(
     rate = (records - before.records) / seconds if before and seconds > 0 else 0.0
     speed = (done - before.offsets) / seconds if before and seconds > 0 else 0.0
     left = plan.offsets - done
+    problems = total_problems((p.place, one) for p in plan.partitions for one in positions[p.place].counts.problems)
     return (
         ReplayProgress(
             offsets_done=done,
             percent=100 if not left else min(99, done * 100 // plan.offsets),
             **counted,
+            unevaluated=count_unevaluated(problems),
+            expression_problems=problems or None,
             invalid_records=_invalid_records(plan, positions),
             records_per_second=round(max(0.0, rate)),
             seconds_left=0 if not left else round(left / speed) if speed > 0 else None,

@@ -19,6 +19,7 @@ from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.approval import describe_broken_glass
 from sluice.plan.replay.control import describe_revocation, wanted_state
+from sluice.plan.replay.expression_report import count_unmatched, describe_problems, selects_unevaluated
 from sluice.plan.replay.planning.duplicate_warnings import describe_repeats
 from sluice.plan.replay.planning.range_and_target_warnings import (
     NOTHING,
@@ -200,7 +201,8 @@ def report_end(
 
 def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> ReplayReport:
     """Report that all of the plan is in the target."""
-    message = describe_outcome(describe_targets(job.spec), plan, measured, _describe_break_glass(job))
+    goal, began = describe_targets(job.spec), _describe_break_glass(job)
+    message = describe_outcome(goal, plan, measured, began, included=selects_unevaluated(job.spec))
     report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, plan=plan, progress=measured)
     return replace(report, planned=describe_plan(job, plan))
 
@@ -292,12 +294,17 @@ def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
     )
 
 
-def describe_outcome(goal: str, plan: ReplayPlan, measured: ReplayProgress, began: str = "") -> str:
-    """The message of a completed replay; ``goal`` names its targets, ``began`` is a clause on a break-glass."""
+def describe_outcome(
+    goal: str, plan: ReplayPlan, measured: ReplayProgress, began: str = "", *, included: bool = False
+) -> str:
+    """The message of a completed replay; ``goal`` names its targets, ``began`` is a clause on a break-glass.
+
+    ``included``: the replay has selected the records for which its expression can't be evaluated.
+    """
     twice = describe_repeats(plan, measured.present)
     once = "" if twice or not measured.records else ", once" if measured.records == 1 else ", each once"
     copied = f"{format_count(measured.records, 'record', 'were')} copied to {goal}{once}{began}"
-    left_out = list(_describe_left_out(plan, measured))
+    left_out = list(_describe_left_out(plan, measured, included))
     if not measured.records and not left_out:
         left_out.append(explain_empty_plan(plan) or f"{NOTHING}: {_explain_no_records(plan)}")
     written = [twice, describe_short_retention(plan)] if measured.records else []
@@ -310,9 +317,10 @@ def describe_outcome(goal: str, plan: ReplayPlan, measured: ReplayProgress, bega
     return "; ".join([copied, *filter(None, written), *left_out, *filter(None, less)])
 
 
-def _describe_left_out(plan: ReplayPlan, measured: ReplayProgress) -> Iterator[str]:
-    if count := measured.filtered:
+def _describe_left_out(plan: ReplayPlan, measured: ReplayProgress, included: bool) -> Iterator[str]:
+    if count := count_unmatched(measured, included=included):
         yield f"{_count_with_verb(count)} left out, as the spec asks"
+    yield from describe_problems(measured.expression_problems or (), included=included)
     if count := measured.superseded:
         yield f"{_count_with_verb(count)} left out since the target has newer records of their keys"
     if count := measured.present:

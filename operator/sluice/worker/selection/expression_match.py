@@ -11,13 +11,14 @@ from typing import Any, Final
 
 import numpy as np
 
-from sluice.api.choices import Framing, OnError, SchemaFormat
+from sluice.api.choices import ExpressionProblem, Framing, OnError, SchemaFormat
 from sluice.cel.expressions import Expression, compile_cel
-from sluice.cel.operations import NotEvaluatedError, TooCostlyError
+from sluice.cel.operations import NotEvaluatedError, NullUsedError, TooCostlyError
 from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.schema.compiled import MisfitError
+from sluice.plan.replay.position.expression_problems import ProblemCount
+from sluice.schema.compiled import MisfitError, NotJsonError, UnknownSchemaIdError
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import ExpressionRule
@@ -26,6 +27,18 @@ from sluice.worker.selection.value_versions import NO_VERSION, ReadValue, compil
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _VALUE_USE: Final = re.compile(r"\bvalue\b(?:\s*\.\??\s*(\w++)(?!\s*[(/])|(\s*[!=]=\s*null\b))?")
 """The word ``value``, with the field that follows it or its comparison with null, if either does."""
+_READING_PROBLEMS: Final[dict[type[MisfitError], ExpressionProblem]] = {
+    NotJsonError: ExpressionProblem.NOT_JSON,
+    UnknownSchemaIdError: ExpressionProblem.UNKNOWN_SCHEMA_ID,
+}
+
+
+class UnreadableValueError(NotEvaluatedError):
+    """An expression uses a value that can't be decoded."""
+
+    def __init__(self, cause: MisfitError) -> None:
+        super().__init__(f"the value can't be read: {cause}")
+        self.problem = _READING_PROBLEMS.get(type(cause), ExpressionProblem.SCHEMA_MISMATCH)
 
 
 class ExpressionMatcher:
@@ -39,14 +52,17 @@ class ExpressionMatcher:
         self._fields = find_named_fields(rule.cel)
         self._on_error = OnError(rule.on_error)
 
-    def select(self, columns: RecordColumns, among: Mask, partition: int, where: str) -> Mask:
-        """The records of ``among`` for which the expression is true.
+    def select(
+        self, columns: RecordColumns, among: Mask, partition: int, where: str
+    ) -> tuple[Mask, list[ProblemCount]]:
+        """The records of ``among`` for which the expression is true, and in their order each that has a problem.
 
         Raises:
             InvalidRecordError: it can't be evaluated for a record, and ``onError`` is Fail.
             CorruptBatchError: headers that have to be read are damaged.
         """
         matches = np.zeros(len(columns), np.bool_)
+        problems: list[ProblemCount] = []
         for index, result in self.judge(columns, among, partition):
             if not isinstance(result, NotEvaluatedError):
                 matches[index] = result
@@ -60,7 +76,8 @@ class ExpressionMatcher:
                 )
             else:
                 matches[index] = self._on_error is OnError.INCLUDE
-        return matches
+                problems.append(ProblemCount(result.problem, 1, int(columns.offsets[index]), str(result)))
+        return matches, problems
 
     def judge(self, columns: RecordColumns, among: Mask, partition: int) -> Iterator[tuple[int, Any]]:
         """As `evaluate_each`, for the records of ``among``."""
@@ -100,13 +117,15 @@ def evaluate_each(
             variables = {name: part(columns, index, exactly) for name, part in parts} if parts else {}
             if reads_value:
                 if isinstance(value, MisfitError):
-                    raise NotEvaluatedError(f"the value can't be read: {value}")
+                    raise UnreadableValueError(value)
                 variables["value"] = value
             if reads_version:
                 variables |= version
             variables["partition"] = partition
             yield index, evaluate(variables)
         except NotEvaluatedError as error:
+            if reads_value and type(error) is NullUsedError and columns.value_sizes[index] < 0:
+                error.problem = ExpressionProblem.TOMBSTONE
             yield index, error
         except TooCostlyError as error:
             raise InvalidRecordError(

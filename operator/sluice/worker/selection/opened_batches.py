@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -15,6 +17,7 @@ from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import BatchColumns, ExpansionFactor, RecordColumns, TooMuchError, scan_columns
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.packing import pack_batches
+from sluice.plan.replay.position.expression_problems import ProblemCount, sum_problems
 from sluice.worker.pace.ceiling import Ceiling
 from sluice.worker.pace.original_rhythm import Grain, no_grain
 from sluice.worker.selection.conversion import TOO_LARGE, convert_and_validate
@@ -40,6 +43,7 @@ class _Opened(NamedTuple):
     columns: RecordColumns
     in_range: Mask
     sifted: SiftedRecords
+    problems: Sequence[ProblemCount]
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,14 +100,14 @@ class BatchOpener:
     def _open_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
         """At least one batch, and all unless there is a ceiling. `TooMuchError` comes only before the first."""
         fetched = self._scan(batches)
-        columns, in_range, selected, nowhere = self._select(fetched, batches, position)
+        columns, in_range, selected, nowhere, problems = self._select(fetched, batches, position)
         try:
             sifted = self.deduplicator.sift(columns, selected) if self.deduplicator is not None else keep_all(selected)
         except CorruptBatchError as error:
             raise self._locate_error(error, batches) from None
         if nowhere is not None:  # routing counts them
             sifted = replace(sifted, wanted=sifted.wanted | nowhere)
-        opened = _Opened(batches, fetched, columns, in_range, sifted)
+        opened = _Opened(batches, fetched, columns, in_range, sifted, problems)
         if self.ceiling is None:
             return self._pack_opened(opened, position, following)
         offsets = columns.offsets[sifted.wanted].tolist()
@@ -118,7 +122,7 @@ class BatchOpener:
 
     def _pack_opened(self, opened: _Opened, position: int, following: int) -> Iterator[OutputBatch]:
         """Convert, validate, route and pack the wanted records. The last batch brings the position to ``following``."""
-        batches, letters, columns, in_range, sifted = opened
+        batches, letters, columns, in_range, sifted, problems = opened
         wanted = sifted.wanted
         wrong: Wrong = ()
         try:
@@ -136,7 +140,7 @@ class BatchOpener:
             left_out, superseded, present = (int(of[-1]) for of in passed)
             step = OutputBatch(NOTHING, 0, following, left_out, superseded, present + ways.repeated, copies=ways.copies)
             step.exhausted, step.unroutable, step.unresolvable = ways.exhausted, ways.unroutable, ways.unresolvable
-            step.samples = ways.samples
+            step.samples, step.problems = ways.samples, _sum_between(problems, position, following)
             self._add_invalid(step, letters, [*wrong, *ways.wrong], batches.codec)
             yield from _ending_together(self._pack_routed(ways, tails, batches.codec, self.routing), position, step)
             return
@@ -149,21 +153,22 @@ class BatchOpener:
             left_out, superseded, present = (a - b for a, b in zip(now, counted, strict=True))
             output = OutputBatch(view, count, positions[written], left_out, superseded, present)
             counted = now
+            output.problems, position = _sum_between(problems, position, output.next_offset), output.next_offset
             mine = [finding for finding in wrong if columns.offsets[finding[0]] < output.next_offset]
             wrong = wrong[len(mine) :]
             self._add_invalid(output, letters, mine, batches.codec)
             yield output
 
-    def opened(self, batches: BatchColumns, position: int) -> tuple[RecordColumns, Mask, Mask]:
-        """Parse ``batches``. Returns their records, a mask of those in range, and a mask of those selected.
+    def opened(self, batches: BatchColumns, position: int) -> tuple[RecordColumns, tuple[ProblemCount, ...], Mask]:
+        """Parse ``batches``. Returns their records, the expression's problems, and a mask of the selected records.
 
         Raises:
             CorruptBatchError: the bytes are damaged.
             InvalidRecordError: an expression says nothing about a record, and the replay is to fail then.
             TooMuchError: as `BatchColumns.unpacked`.
         """
-        columns, in_range, selected, _ = self._select(self._scan(batches), batches, position)
-        return columns, in_range, selected
+        columns, _, selected, _, problems = self._select(self._scan(batches), batches, position)
+        return columns, sum_problems(problems), selected
 
     @property
     def _partition(self) -> int:
@@ -176,10 +181,14 @@ class BatchOpener:
 
     def _select(
         self, columns: RecordColumns, batches: BatchColumns, position: int
-    ) -> tuple[RecordColumns, Mask, Mask, Mask | None]:
-        """As `opened`, and the pointers that lead nowhere, of which only Kafka's error headers can be judged."""
+    ) -> tuple[RecordColumns, Mask, Mask, Mask | None, Sequence[ProblemCount]]:
+        """The records; those in range; those selected; the pointers that lead nowhere; and each record's problem.
+
+        Of the pointers that lead nowhere, only Kafka's error headers can be judged.
+        """
         among = in_range = self._in_range(columns, position)
         nowhere = None
+        problems: Sequence[ProblemCount] = ()
         try:
             if self.routing is not None and self.routing.originals is not None:
                 columns, nowhere = self.routing.originals.restore(columns, in_range)
@@ -189,10 +198,10 @@ class BatchOpener:
             selected = compile_matcher(self.rules).select(columns, among)
             if self.rules.expression is not None:
                 evaluator = compile_expressions(self.rules.expression, self.rules.read_by)
-                selected = evaluator.select(columns, selected, self._partition, self.where)
+                selected, problems = evaluator.select(columns, selected, self._partition, self.where)
         except CorruptBatchError as error:
             raise self._locate_error(error, batches) from None
-        return columns, in_range, selected, nowhere
+        return columns, in_range, selected, nowhere, problems
 
     def _locate_error(self, error: CorruptBatchError, batches: BatchColumns) -> CorruptBatchError:
         return CorruptBatchError(f"{self.where}, offset {batches.base_offsets[0]} or after: {error}")
@@ -285,6 +294,14 @@ def _passed(mask: Mask, chosen: Ints) -> Ints:
     """Number of records in ``mask`` before each chosen record, followed by the total."""
     sums = np.cumsum(mask)
     return np.append(sums[chosen], sums[-1:] if len(sums) else 0)
+
+
+def _sum_between(problems: Sequence[ProblemCount], position: int, following: int) -> tuple[ProblemCount, ...]:
+    """The counts of the ``problems`` between two positions. They are committed with the second, and so only once."""
+    if not problems:
+        return ()
+    begin, end = (bisect_left(problems, offset, key=attrgetter("offset")) for offset in (position, following))
+    return sum_problems(problems[begin:end])
 
 
 def _ending_together(shares: Iterable[OutputBatch], position: int, step: OutputBatch) -> Iterator[OutputBatch]:

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from sluice.kafka.records.batch import HEADER_BYTES
 from sluice.kafka.records.zero_copy import Pipe
+from sluice.plan.replay.position.expression_problems import ProblemCount, sum_problems
 from sluice.plan.replay.position.offset_metadata import Counts, InvalidSample, limit_samples
 
 NOTHING: Final = memoryview(b"")
@@ -23,7 +24,7 @@ class DeadLetterBatch(NamedTuple):
 class OutputBatch:
     """A batch to write, or ``NOTHING`` if only the position advances. ``next_offset`` is the position after it.
 
-    ``filtered``: records that rules left out on the way to that position; ``superseded`` to ``copies`` as in
+    ``filtered``: records that rules left out on the way to that position; ``superseded`` to ``problems`` as in
     `Counts`. ``letters`` go to the dead-letter topic, in the transaction that commits that position.
 
     ``first_offset``: the position before it, known once it is sent; for error messages. ``piped`` as in `RecordBatch`.
@@ -49,6 +50,7 @@ class OutputBatch:
     unresolvable: int = 0
     expired: int = 0
     copies: int = 0
+    problems: tuple[ProblemCount, ...] = ()
     destination: int = 0
     ends: bool = True
     first_offset: int = 0
@@ -81,6 +83,7 @@ class OutputBatch:
             expired=self.expired,
             copies=self.copies,
             samples=self.samples,
+            problems=self.problems,
         )
 
     def absorb(self, step: OutputBatch) -> None:
@@ -97,4 +100,6 @@ class OutputBatch:
         self.copies += step.copies
         if step.samples:
             self.samples = limit_samples(self.samples + step.samples)
+        if step.problems:
+            self.problems = sum_problems(self.problems + step.problems)
         self.letters += step.letters

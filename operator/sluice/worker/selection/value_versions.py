@@ -16,7 +16,7 @@ from sluice.kafka.records.codec import ByteRanges, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
 from sluice.schema.avro import AvroSchema
-from sluice.schema.compiled import CompiledSchema, MisfitError, Violation
+from sluice.schema.compiled import NOT_JSON, CompiledSchema, MisfitError, NotJsonError, Violation
 from sluice.schema.json_schema import parse_exactly
 from sluice.schema.schema import Schema
 from sluice.schema.versions import VersionFinder
@@ -92,7 +92,7 @@ class ValueVersions:
             values = repeat(error)
         for number, (row, value) in enumerate(zip(group.rows.tolist(), values, strict=False)):
             if isinstance(value, MisfitError):
-                yield row, MisfitError(self.explain(columns, group, number, (str(value), ""))[1][0]), names
+                yield row, type(value)(self.explain(columns, group, number, (str(value), ""))[1][0]), names
             else:
                 yield row, value, names
 
@@ -138,4 +138,4 @@ def parse_json(payload: bytes) -> Any:
     try:
         return orjson.loads(payload)
     except orjson.JSONDecodeError:
-        raise MisfitError("it isn't JSON") from None
+        raise NotJsonError(NOT_JSON) from None

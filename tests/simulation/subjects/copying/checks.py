@@ -160,6 +160,23 @@ class CopyRun:
             name: (progress.get(name, 0), count) for name, count in counts.items() if progress.get(name, 0) != count
         }:
             self._violate("a replay counts exactly what it has copied and left out", f"shown and true: {wrong}")
+        self._check_unevaluated(progress.get("expressionProblems", ()))
+
+    def _check_unevaluated(self, problems):
+        promise, by_span = "a replay counts the records that it can't evaluate by cause", self.prediction.unevaluated
+        problems = [problem for problem in problems if problem["cause"] != "DifferentTypes"]
+        causes = Counter(cause for found in by_span.values() for cause in found.values())
+        if {problem["cause"]: problem["records"] for problem in problems} != causes:
+            self._violate(promise, f"shown: {problems}, true: {causes}")
+        for problem in problems:
+            if not any(
+                (span.source, span.partition, found.get(problem["offset"]))
+                == (problem.get("topic", span.source), problem["partition"], problem["cause"])
+                for span, found in by_span.items()
+            ):
+                self._violate(promise, f"the example of {problem} is another record")
+            if not re.search(rf"\b{problem['records']:,} [^,;:]*\({problem['cause']}\)", self.attempt.message):
+                self._violate(promise, f"the message lacks {problem}")
 
     def _check_shortfalls(self):
         """A completed replay names each reason for which records of its range are missing."""

@@ -102,12 +102,14 @@ class Prediction:
         copies: by span, what is written, in this order.
         failures: by span, the offset of each record that ends the replay, with the reason of the condition.
         counts: fields of ``status.progress``.
+        unevaluated: by span and offset, the cause for which the expression can't be evaluated for a record.
     """
 
     refusals: list = field(default_factory=list)
     copies: dict = field(default_factory=dict)
     failures: dict = field(default_factory=dict)
     counts: Counter = field(default_factory=Counter)
+    unevaluated: dict = field(default_factory=dict)
 
 
 class _NoPositionError(Exception):
@@ -262,10 +264,11 @@ def _list_target_refusals(spec, situation, spans):
 def _copy_span(name, spec, span, in_range, target, prediction):
     """Apply the rules in the order of "Combine them" in docs/guides/replay-ordering.md."""
     select, selected, failures = spec.get("select", {}), [], []
+    unevaluated = prediction.unevaluated[span] = {}
     for record in in_range:
         try:
             is_excluded = spec.get("excludeReplayed") and copy_rules.is_replayed(record)
-            if not is_excluded and copy_rules.is_selected(select, record):
+            if not is_excluded and copy_rules.is_selected(select, record, unevaluated):
                 selected.append(record)
         except copy_rules.ExpressionError:
             failures.append((record.offset, "InvalidRecord"))
@@ -289,6 +292,7 @@ def _copy_span(name, spec, span, in_range, target, prediction):
         copies.append(Copy(record.offset, partition, read_content(record._replace(headers=headers), target)))
     prediction.counts.update(
         filtered=len(in_range) - len(selected),
+        unevaluated=len(unevaluated),
         present=len(selected) - len(absent),
         superseded=len(absent) - len(newer),
         records=len(newer),

@@ -18,7 +18,7 @@ def plan(offsets: int = 10, unread_from: int | None = None, **values: Any) -> Re
     return ReplayPlan.model_validate({**said, "offsets": offsets, "partitions": [partition], **values})
 
 
-def progress(records: int, **counts: int) -> ReplayProgress:
+def progress(records: int, **counts: Any) -> ReplayProgress:
     return ReplayProgress(offsets_done=10, percent=100, records=records, bytes=0, records_per_second=0, **counts)
 
 
@@ -96,3 +96,29 @@ def test_what_lies_behind_the_range_is_said_to_be_unread() -> None:
     told = describe_outcome("again", plan(unread_from=10, to_time="2013-03-01T00:00:00Z"), progress(5))
     assert "; nothing was read from offset 10 of partition 0 on: the records that Sluice looked at there are" in told
     assert "later than 2013-03-01T00:00:00Z" in told
+
+
+def problem(cause: str, records: int, reason: str = "") -> dict[str, Any]:
+    return {"cause": cause, "records": records, "partition": 2, "offset": 17, "reason": reason}
+
+
+def test_records_that_could_not_be_evaluated_are_counted_apart_from_those_that_do_not_match() -> None:
+    problems = [problem("MissingField", 502), problem("NotJSON", 6)]
+    measured = progress(1347, filtered=4187, unevaluated=508, expression_problems=problems)
+    causes = "the expression can't be evaluated for them: 502 lack a field (MissingField), 6 aren't JSON (NotJSON)"
+    assert describe_outcome("again", plan(), measured).split("; ")[1:] == [
+        "3,679 were left out, as the spec asks",
+        f"508 records were left out, because {causes}",
+    ]
+    assert describe_outcome("again", plan(), measured, included=True).split("; ")[1:] == [
+        "4,187 were left out, as the spec asks",
+        f"508 records were selected, although {causes}",
+    ]
+
+
+def test_comparisons_of_different_types_are_counted_with_an_example() -> None:
+    problems = [problem("DifferentTypes", 9, "value.id == '7' compared int with string")]
+    assert describe_outcome("again", plan(), progress(0, filtered=9, expression_problems=problems)).endswith(
+        "9 were left out, as the spec asks; in 9 records, the expression compares values of different types, which are"
+        " never equal, such as at offset 17 of partition 2: value.id == '7' compared int with string"
+    )

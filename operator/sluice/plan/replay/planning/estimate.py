@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
-from typing import Final
+from typing import Any, Final
 
+from sluice.api.choices import ExpressionProblem
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_estimate import ReplayEstimate, SampleRecord
+from sluice.api.replay_plan import Place
 from sluice.api.replay_selection import Provenance
+from sluice.plan.replay.expression_report import total_problems
 from sluice.plan.replay.planning.selection import reads_target_values
+from sluice.plan.replay.position.expression_problems import ProblemCount
 
 MOST_SAMPLES: Final = 10
 _BYTES_A_SECOND: Final = 50_000_000
@@ -39,6 +43,16 @@ class SampledBatch:
     bytes: int
     time_ms: int
     met: int = 1
+    problems: tuple[tuple[Place, ProblemCount], ...] = ()
+
+    @classmethod
+    def read(cls, value: Mapping[str, Any]) -> SampledBatch:
+        """Parse a batch from the JSON of a dry run's result."""
+        problems = tuple(
+            ((topic, partition), ProblemCount(ExpressionProblem(cause), *rest))
+            for (topic, partition), (cause, *rest) in value["problems"]
+        )
+        return cls(**{**value, "problems": problems})
 
 
 def spread_samples(sizes: Sequence[int], count: int) -> list[tuple[int, int]]:
@@ -69,6 +83,11 @@ def estimate_replay(
     def expected(of: Callable[[SampledBatch], float]) -> int:
         return round(offsets * sum(batch.met * of(batch) / batch.offsets for batch in batches) / met) if met else 0
 
+    def expected_of(cause: ExpressionProblem) -> int:
+        return max(1, expected(lambda batch: sum(one.records for _, one in batch.problems if one.cause is cause)))
+
+    sampled = total_problems(problem for batch in batches for problem in batch.problems)
+    problems = [one.model_copy(update={"records": expected_of(one.cause)}) for one in sampled]
     records = expected(lambda batch: batch.taken)
     size = expected(lambda batch: batch.bytes * batch.taken / max(1, batch.records))
     source_records = expected(lambda batch: batch.records)
@@ -76,6 +95,7 @@ def estimate_replay(
         records=records,
         bytes=size,
         invalid=expected(lambda batch: batch.invalid),
+        expression_problems=problems or None,
         seconds=_seconds(spec, source_records, records, size, workers, [batch.time_ms for batch in batches]),
         looked_at=sum(batch.records for batch in batches),
         problem=problem,

@@ -9,6 +9,12 @@ from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from typing import Any, Final, NamedTuple
 
+from sluice.plan.replay.position.expression_problems import (
+    ProblemCount,
+    parse_problems,
+    serialize_problems,
+    sum_problems,
+)
 from sluice.plan.replay.position.restore_note import RestoreNote
 
 _LEFT_OUT: Final = {
@@ -38,6 +44,9 @@ _BEGINS: Final = re.compile(r"r=\d+;b=\d+")
 _NOTE: Final = "restore,"
 """Begins a restore's note, in the field for pauses. With a field of its own, release 0.3.0 would lose the counts and
 bookmarks of a restore that it continues after a rollback."""
+_PROBLEMS: Final = "problems,"
+"""Begins the counts of an expression's problems. For the same reason, they are in the field for pauses too: before the
+pause, and up to a ``|``. Earlier releases take the whole field for a pause that they don't know, and ignore it."""
 _MOST_BYTES: Final = 4096
 """Kafka's limit on an offset's metadata (offset.metadata.max.bytes)."""
 MOST_SAMPLES: Final = 10
@@ -143,6 +152,8 @@ class Counts:
     samples: tuple[InvalidSample, ...] = ()
     copies: int = 0
     """Of ``records``: dead letters of share groups that were sent as Kafka copied them, since the original is gone."""
+    problems: tuple[ProblemCount, ...] = ()
+    """Records that gave the selection's expression a problem. Each is in one of the other counts as well."""
 
     def to_offset_metadata(
         self,
@@ -179,6 +190,8 @@ class Counts:
             text += f";in={transaction}"
         if bookmarks:
             text += f";m={','.join(str(after - before) for before, after in pairwise((0, *bookmarks)))}"
+        if self.problems:
+            pause = f"{_PROBLEMS}{serialize_problems(self.problems)}|{pause}"
         if note or pause:
             text += f";h={_NOTE + note if note else pause}"
         if event is not None:
@@ -194,7 +207,8 @@ class Counts:
         if match is None:
             return cls()
         samples = parse_samples(match["samples"]) if match["samples"] else ()
-        return cls(**{name: int(match[name] or 0) for name in NUMBERS}, samples=samples)
+        problems = parse_problems(text) if (text := _split_pause(match["pause"])[0]) else ()
+        return cls(**{name: int(match[name] or 0) for name in NUMBERS}, samples=samples, problems=problems)
 
     @property
     def left_out(self) -> int:
@@ -205,10 +219,19 @@ class Counts:
         return Counts(
             **{name: getattr(self, name) + getattr(other, name) for name in NUMBERS},
             samples=limit_samples(self.samples + other.samples) if other.samples else self.samples,
+            problems=sum_problems(self.problems + other.problems) if other.problems else self.problems,
         )
 
 
 NOTHING: Final = Counts()
+
+
+def _split_pause(field: str | None) -> tuple[str, str]:
+    """The serialized problems in the field for pauses, and the rest of that field."""
+    if field is None or not field.startswith(_PROBLEMS):
+        return "", field or ""
+    problems, _, pause = field.removeprefix(_PROBLEMS).partition("|")
+    return problems, pause
 
 
 def is_replay_commit(metadata: str | None) -> bool:
@@ -250,7 +273,7 @@ def note_of(metadata: str | None) -> RestoreNote:
 def pause_of(metadata: str | None) -> str:
     """The `WorkerPause.note` in a committed offset's metadata; empty if the worker wasn't pausing."""
     match = _COUNTS.fullmatch(metadata or "")
-    text = (match["pause"] or "") if match else ""
+    text = _split_pause(match["pause"])[1] if match else ""
     return "" if text.startswith(_NOTE) else text
 
 
