@@ -9,17 +9,23 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import lru_cache
+from itertools import islice
+from types import NoneType
 from typing import Any, Final, NamedTuple
 from zoneinfo import ZoneInfo
 
 from sluice.api.choices import ExpressionProblem
 from sluice.cel.regex import compile_regex
 from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue
+from sluice.schema.tagged_values import PLAIN_TYPES, AvroEnum, ProtobufEnum, untag
+from sluice.schema.time_units import TimeCount
 
 MOST_STEPS: Final = 5_000_000
 COLLECTION_STEPS: Final = 24
 """The steps for making a list or map, which takes up to 240 bytes even if it is small."""
 STEPS_LEFT: Final = "steps left"
+MISMATCHES: Final = "type mismatches"
+"""A caller may pass an empty list under this name, and finds the evaluation's first `TypeMismatch` in it."""
 Scope = dict[str, Any]
 """The variables of one evaluation, and its state under names that no variable can have."""
 
@@ -69,6 +75,17 @@ class CelType(NamedTuple):
     name: str
 
 
+class TypeMismatch(NamedTuple):
+    """A comparison of values that can't be equal because of their types. It holds nothing of the record's content."""
+
+    comparison: str
+    left: str
+    right: str
+
+    def __str__(self) -> str:
+        return f"{self.comparison} compares {self.left} with {self.right}"
+
+
 TYPE_NAMES: Final[dict[type, str]] = {
     int: "int",
     UInt: "uint",
@@ -85,7 +102,9 @@ TYPE_NAMES: Final[dict[type, str]] = {
     CelType: "type",
     ExactValue: "exact value",
 }
+TYPE_NAMES.update({tagged: TYPE_NAMES[plain] for tagged, plain in PLAIN_TYPES.items()})
 _NUMBERS: Final = (int, float, UInt)
+_ENUMS: Final[frozenset[type]] = frozenset({ProtobufEnum, AvroEnum})
 _ORDERED: Final = {(a, b) for a in _NUMBERS for b in _NUMBERS} | {
     (a, a) for a in (str, bytes, bool, datetime, timedelta)
 }
@@ -116,46 +135,123 @@ def refuse_types(name: str, *values: Any) -> NotEvaluatedError:
     return (NullUsedError if None in values else WrongTypeError)(f"{name} can't be applied to {types}{advice}")
 
 
-def are_equal(scope: Scope, a: Any, b: Any) -> bool:
-    """CEL's ``==``: numbers are compared by value, and values of other different types differ."""
+def are_equal(scope: Scope, a: Any, b: Any, text: str = "") -> bool:
+    """CEL's ``==``: numbers are compared by value, enums by name or number, and values of other different types differ.
+
+    ``text``: the comparison as it is written, if a `TypeMismatch` is to be noted.
+    """
     kind = type(a)
     if kind is not type(b):
-        if (kind is ExactValue and b is not None) or (type(b) is ExactValue and a is not None):
-            raise refuse_types("==", a, b)
-        return (
-            kind in _NUMBERS
-            and type(b) in _NUMBERS
-            and bool(float(a) == float(b) if float in (kind, type(b)) else a == b)
-        )
+        return a is not None and b is not None and _are_equal_across_types(scope, a, b, text)
     if kind is dict or kind is list or kind is CelOptional:
         if len(a) != len(b):
             return False
         spend(scope, 4 * len(a))
         if kind is dict:
-            return all(is_in(scope, key, b) and are_equal(scope, one, b[key]) for key, one in a.items())
-        return all(are_equal(scope, *pair) for pair in zip(a, b, strict=True))
+            return all(is_in(scope, key, b) and are_equal(scope, one, b[key], text) for key, one in a.items())
+        return all(are_equal(scope, one, other, text) for one, other in zip(a, b, strict=True))
     if (kind is str or kind is bytes) and len(a) == len(b) > 1024:
         spend(scope, len(a) // 1024)
     return bool(a == b)
 
 
-def is_in(scope: Scope, item: Any, among: Any) -> bool:
-    """CEL's ``in``: whether a list has an item, or a map has a key."""
-    if type(among) is not list and type(among) is not dict:
+def _are_equal_across_types(scope: Scope, a: Any, b: Any, text: str) -> bool:
+    kind, other = type(a), type(b)
+    if other is str and kind in _ENUMS:
+        return b in a.names
+    if kind is str and other in _ENUMS:
+        return a in b.names
+    if _is_number(kind) and _is_number(other):
+        a, b = a.number if kind is AvroEnum else a, b.number if other is AvroEnum else b
+        return bool(float(a) == float(b) if kind is float or other is float else a == b)
+    if kind is ExactValue or other is ExactValue:
+        raise refuse_types("==", a, b)
+    _note_mismatch(scope, text, kind, other)
+    return False
+
+
+def _is_number(kind: type) -> bool:
+    """Whether values of this type can equal a number. Each tagged type can: an Avro enum by its position."""
+    return kind in _NUMBERS or kind in PLAIN_TYPES
+
+
+def _can_be_equal(kind: type, other: type) -> bool:
+    kinds = {kind, other}
+    return len(kinds) == 1 or all(map(_is_number, kinds)) or (str in kinds and not kinds.isdisjoint(_ENUMS))
+
+
+def _note_mismatch(scope: Scope, text: str, kind: type, other: type) -> None:
+    if text and (found := scope.get(MISMATCHES)) == []:
+        found.append(TypeMismatch(text, TYPE_NAMES[kind], TYPE_NAMES[other]))
+
+
+def is_in(scope: Scope, item: Any, among: Any, text: str = "") -> bool:
+    """CEL's ``in``: whether a list has an item, or a map has a key. ``text`` as in `are_equal`."""
+    if type(among) is list:
+        found = _has_item(scope, item, among)
+    elif type(among) is dict:
+        found = find_key(scope, item, among) is not None
+    else:
         raise refuse_types("in", item, among)
-    # Python takes true for 1; for these, its quicker search is right.
-    if type(among) is dict and item not in (0, 1):
-        return item in among
+    if not found and text and among and item is not None and type(next(iter(among))) is not type(item):
+        samples = among if type(among) is list else islice(among, 1)  # the keys of a record's map have one type
+        kinds = [kind for kind in dict.fromkeys(map(type, samples)) if kind is not NoneType]
+        if kinds and not any(_can_be_equal(type(item), kind) for kind in kinds):
+            _note_mismatch(scope, text, type(item), kinds[0])
+    return found
+
+
+def _has_item(scope: Scope, item: Any, among: list[Any]) -> bool:
+    # Python takes true for 1, and knows an enum only as its plain type; otherwise its quicker search is right.
     if (type(item) is str and len(item) < 256) or (type(item) is int and 1 < item < 2**53):
         spend(scope, len(among) // 4)
-        return item in among
+        if item in among:
+            return True
+        if _ENUMS.isdisjoint(map(type, among)):
+            return False
     spend(scope, 2 * len(among))
     return any(are_equal(scope, item, one) for one in among)
 
 
-def _make_comparison(sign: str, compare: Callable[[Any, Any], bool]) -> Callable[[Scope, Any, Any], bool]:
-    def apply(scope: Scope, a: Any, b: Any) -> bool:
+def find_key(scope: Scope, item: Any, among: dict[Any, Any]) -> Any:
+    """The key of a map that equals ``item``, or None."""
+    if type(item) in _ENUMS:
+        return next((name for name in item.names if name in among), None) or find_key(scope, item.number, among)
+    if item not in (0, 1):  # Python takes true for 1
+        return item if item in among else None
+    spend(scope, 2 * len(among))
+    return next((key for key in among if are_equal(scope, item, key)), None)
+
+
+def make_search(constants: Any) -> Callable[..., bool]:
+    """`is_in` for a constant. A list of only strings or only whole numbers is searched as a set."""
+    kinds = set(map(type, constants)) if type(constants) is list else set()
+    if kinds not in ({str}, {int}):
+        return is_in
+    members, alike = frozenset(constants), (str, AvroEnum) if str in kinds else (int, ProtobufEnum)
+    return lambda scope, item, among, text: item in members if type(item) in alike else is_in(scope, item, among, text)
+
+
+def _has_tag(a: Any, b: Any) -> bool:
+    return type(a) in PLAIN_TYPES or type(b) in PLAIN_TYPES
+
+
+def _rank(value: Any, other: Any) -> Any:
+    """The plain value by which ``value`` is ordered against ``other``. With a string, an Avro enum is text."""
+    if type(value) is AvroEnum and type(other) in _NUMBERS:
+        return value.number
+    if type(value) is str and type(other) is ProtobufEnum:
+        if value not in other.numbers:
+            raise NotEvaluatedError(f"the enum {other.enum} is ordered against a name that it doesn't have")
+        return other.numbers[value]
+    return untag(value)
+
+
+def _make_comparison(sign: str, compare: Callable[[Any, Any], bool]) -> Callable[..., bool]:
+    def apply(scope: Scope, a: Any, b: Any, _: str = "") -> bool:
         if (type(a), type(b)) not in _ORDERED:
+            if _has_tag(a, b):
+                return apply(scope, _rank(a, b), _rank(b, a))
             raise refuse_types(sign, a, b)
         if type(a) is str or type(a) is bytes:
             spend(scope, min(len(a), len(b)) // 64)
@@ -172,7 +268,7 @@ def fit_number(number: int, *, unsigned: bool = False) -> int:
 
 
 def _make_arithmetic(sign: str, whole: Callable[..., Any], real: Callable[..., Any] | None) -> Callable[..., Any]:
-    def apply(scope: Scope, a: Any, b: Any) -> Any:
+    def apply(scope: Scope, a: Any, b: Any, _: str = "") -> Any:
         kinds = type(a), type(b)
         if kinds[0] in _NUMBERS and kinds[1] in _NUMBERS:
             if float not in kinds:
@@ -184,6 +280,8 @@ def _make_arithmetic(sign: str, whole: Callable[..., Any], real: Callable[..., A
             return a + b
         elif kinds in _TIMES_BY_SIGN.get(sign, ()):
             return whole(a, b)
+        elif _has_tag(a, b):
+            return apply(scope, untag(a), untag(b))
         raise refuse_types(sign, a, b)
 
     return apply
@@ -193,9 +291,9 @@ def _divide_whole(a: int, b: int) -> int:
     return abs(a) // abs(b) * (1 if (a < 0) == (b < 0) else -1)
 
 
-OPERATORS: Final[dict[str, Callable[[Scope, Any, Any], Any]]] = {
+OPERATORS: Final[dict[str, Callable[..., Any]]] = {
     "==": are_equal,
-    "!=": lambda scope, a, b: not are_equal(scope, a, b),
+    "!=": lambda scope, a, b, text="": not are_equal(scope, a, b, text),
     "in": is_in,
     "<": _make_comparison("<", operator.lt),
     "<=": _make_comparison("<=", operator.le),
@@ -207,6 +305,7 @@ OPERATORS: Final[dict[str, Callable[[Scope, Any, Any], Any]]] = {
     "/": _make_arithmetic("/", _divide_whole, lambda a, b: a / b if b else a * math.copysign(math.inf, b)),
     "%": _make_arithmetic("%", lambda a, b: a - b * _divide_whole(a, b), None),
 }
+"""Each takes the scope, two values, and optionally the operation as it is written."""
 
 
 def _require(condition: object, result: Any) -> Any:
@@ -231,6 +330,19 @@ def _parse_time(text: str, exactly: bool = False) -> datetime:
     time = datetime.fromisoformat(text.upper())
     _require(time.tzinfo and not (exactly and re.search(r"[.,][0-9]{6}0*[1-9]", text)), None)
     return time.astimezone(UTC)
+
+
+def _split(text: str, by: str, limit: int = -1) -> list[str]:
+    """At most ``limit`` parts, of which the last is the rest; all of them if it is negative."""
+    if by:
+        return text.split(by, limit - 1 if limit > 0 else -1) if limit else []
+    return list(text) if limit < 0 or limit >= len(text) else [*text[: limit - 1], text[limit - 1 :]][:limit]
+
+
+def _round_count(count: TimeCount, kind: type) -> Any:
+    time = count.as_time()
+    near = time.near if isinstance(time, ExactValue) else time
+    return _require(type(near) is kind, near)
 
 
 def _format_double(number: float) -> str:
@@ -284,6 +396,7 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
     | {(datetime,): _format_time, (timedelta,): lambda a: _format_double(a.total_seconds()) + "s"},
     "timestamp": {(datetime,): lambda a: a, (int,): lambda a: _EPOCH + timedelta(0, a), (str,): _parse_time},
     "duration": {(timedelta,): lambda a: a, (str,): _parse_duration},
+    "enumName": _overload(lambda a: _require(a.name, a.name), *_ENUMS),
     "contains": {(str, str): operator.contains},
     "startsWith": {(str, str): str.startswith},
     "endsWith": {(str, str): str.endswith},
@@ -291,9 +404,17 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
     "lowerAscii": {(str,): lambda a: a.encode().lower().decode()},
     "upperAscii": {(str,): lambda a: a.encode().upper().decode()},
     "trim": {(str,): str.strip},
-    "indexOf": {(str, str): str.find},
+    "charAt": {(str, int): lambda a, at: _require(0 <= at <= len(a), a[at : at + 1])},
+    "indexOf": {
+        (str, str): str.find,
+        (str, str, int): lambda a, part, at: _require(0 <= at <= len(a), a.find(part, at)),
+    },
+    "lastIndexOf": {
+        (str, str): str.rfind,
+        (str, str, int): lambda a, part, at: _require(0 <= at <= len(a), a.rfind(part, 0, at + len(part))),
+    },
     "replace": {(str, str, str): str.replace, (str, str, str, int): str.replace},
-    "split": {(str, str): lambda a, by: a.split(by) if by else list(a)},
+    "split": {(str, str): _split, (str, str, int): _split},
     "join": {(list,): "".join, (list, str): lambda a, by: by.join(a)},
     "sum": {(list,): lambda a: total if type(total := sum(a)) is float else fit_number(total)},
     "substring": {
@@ -310,6 +431,8 @@ for _name, _kind in {"double": float, "timestamp": datetime, "duration": timedel
     FUNCTIONS[_name][ExactValue,] = lambda a, kind=_kind: _require(type(a.near) is kind, a.near)
 FUNCTIONS["string"][ExactValue,] = lambda a: a.text
 FUNCTIONS["int"][ExactValue,] = lambda a: fit_number(int(Decimal(a.text)) if a.nanos is None else a.nanos // 10**9)
+FUNCTIONS["timestamp"][TimeCount,] = lambda a: _round_count(a, datetime)
+FUNCTIONS["duration"][TimeCount,] = lambda a: _round_count(a, timedelta)
 EXACT_FUNCTIONS: Final[dict[str, _Overloads]] = {
     "string": FUNCTIONS["string"] | {(bytes,): bytes.decode},
     "timestamp": FUNCTIONS["timestamp"] | {(str,): lambda a: _parse_time(a, exactly=True)},
@@ -324,11 +447,13 @@ for _name, _unit in {"getHours": "h", "getMinutes": "m", "getSeconds": "s", "get
 COSTS: Final[dict[str, Callable[..., int]]] = {
     **dict.fromkeys(("size", "type", "dyn", "!", "-"), lambda *_: 0),
     **dict.fromkeys(("startsWith", "endsWith"), lambda a, part: len(part) // 64),
-    **dict.fromkeys(("contains", "indexOf"), lambda a, part: len(a) // 64),
+    **dict.fromkeys(("contains", "indexOf"), lambda a, part, *_: len(a) // 64),
+    "lastIndexOf": lambda a, part, *_: len(a) * len(part) // 64,  # Python has no linear search from the end
+    "charAt": lambda *_: 8,
     "matches": lambda a, pattern: (len(a) // 64 + 8) * (len(pattern) // 8 + 1),
     "replace": lambda a, old, new, *_: (len(a) + a.count(old) * len(new)) // 4,
     "sum": len,
-    "split": lambda a, by: len(a) // 4 + 4 * a.count(by),
+    "split": lambda a, by, *_: len(a) // 4 + 4 * a.count(by),
     "join": lambda a, by="": len(a) + (sum(map(len, a)) + len(a) * len(by)) // 4,
 }
 """The steps of a call, which are paid before it. Other functions pay for copying their text."""

@@ -20,12 +20,14 @@ from sluice.cel.operations import (
     NullUsedError,
     Scope,
     UInt,
+    find_key,
     fit_number,
-    is_in,
+    make_search,
     refuse_types,
     spend,
 )
 from sluice.cel.regex import compile_regex
+from sluice.schema.tagged_values import untag
 
 Node = Callable[[Scope], Any]
 _TOKEN: Final = re.compile(
@@ -45,6 +47,7 @@ _MACROS: Final = ("all", "exists", "exists_one", "existsOne", "map", "filter")
 _NULL_IS_ABSENT: Final = "null is absent"
 _NULLS_READ: Final = "nulls read"
 _ABSENT: Final = object()
+_LONGEST_QUOTE: Final = 100
 _FORMER_SYNTAX: Final = re.compile(r"\\[uUpP<>]|\(\?[a-zA-Z-]*[xuR]|\{[0-9,]{4}")
 """Syntax that RE2 may refuse, and earlier releases could match. Failing for each record would change the selection."""
 
@@ -127,11 +130,28 @@ class CelParser:
             while (sign not in OPERATORS or len(operands) == 1) and self._take(sign):
                 operands.append(self._parse_operators(level + 1))
             if sign in OPERATORS:
-                node = _make_operation(sign, *operands)
+                node = self._make_operation(sign, begin, *operands)
             else:
                 node = _make_logic(sign, operands)
                 node = _retry_without_nulls(node) if self._last_has >= begin else node
         return node
+
+    def _make_operation(self, sign: str, begin: int, left: Node, right: Node) -> Node:
+        """The operation that was just parsed, from the token ``begin`` on."""
+        apply = make_search(self._constants.get(right)) if sign == "in" else OPERATORS[sign]
+        (_, _, first), (_, token, last) = self._tokens[begin], self._tokens[self._at - 1]
+        end = min(last + len(token), first + _LONGEST_QUOTE)
+        text = " ".join(self._text[first:end].split()) + "…" * (end < last + len(token))
+
+        def operate(scope: Scope) -> Any:
+            try:
+                return apply(scope, left(scope), right(scope), text)
+            except (ArithmeticError, TypeError):
+                raise NotEvaluatedError(
+                    f"{sign} has no result: an overflow, a division by zero or an invalid key"
+                ) from None
+
+        return operate
 
     def _parse_unary(self) -> Node:
         sign = self._tokens[self._at][1]
@@ -272,20 +292,6 @@ def _check_bool(name: str, value: Any) -> bool:
     raise refuse_types(name, value)
 
 
-def _make_operation(sign: str, left: Node, right: Node) -> Node:
-    apply = OPERATORS[sign]
-
-    def operate(scope: Scope) -> Any:
-        try:
-            return apply(scope, left(scope), right(scope))
-        except (ArithmeticError, TypeError):
-            raise NotEvaluatedError(
-                f"{sign} has no result: an overflow, a division by zero or an invalid key"
-            ) from None
-
-    return operate
-
-
 def _count_copy_steps(first: Any = None, *_: Any) -> int:
     return 8 + (len(first) // 4 if type(first) in (str, bytes) else 0)
 
@@ -297,7 +303,9 @@ def _make_call(name: str, arguments: list[Node], steps: int = 0, *, exactly: boo
     def call(scope: Scope) -> Any:
         values = [argument(scope) for argument in arguments]
         if (function := overloads.get(tuple(map(type, values)))) is None:
-            raise refuse_types(name, *values)
+            values = list(map(untag, values))
+            if (function := overloads.get(tuple(map(type, values)))) is None:
+                raise refuse_types(name, *values)
         try:
             spend(scope, steps + cost(*values))
             return function(*values)
@@ -366,9 +374,9 @@ def _make_lookup(parent: Node, key: Node, label: str, optional: bool) -> Node:
         if type(within) is dict and type(at) is str:
             if (found := within.get(at, _ABSENT)) is None:
                 scope.setdefault(_NULLS_READ, set()).add((id(within), at))
-        elif type(within) is dict and type(at) in (int, UInt, bool):
-            found = within[at] if is_in(scope, at, within) else _ABSENT
-        elif type(within) is list and type(at) in (int, UInt):
+        elif type(within) is dict and isinstance(at, int | str):
+            found = within.get(find_key(scope, at, within), _ABSENT)
+        elif type(within) is list and isinstance(at, int) and type(at) is not bool:
             found = within[at] if 0 <= at < len(within) else _ABSENT
         elif within is None and maybe:
             found = _ABSENT
@@ -397,7 +405,7 @@ def _make_collection(entries: list[tuple[bool, Node | None, Node]], *, is_map: b
         spend(scope, COLLECTION_STEPS)
         result = {}
         for number, (optional, key, node) in enumerate(entries):
-            at, value = key(scope) if key else number, node(scope)
+            at, value = untag(key(scope)) if key else number, node(scope)
             if type(at) not in (str, int, UInt, bool) or (optional and type(value) is not CelOptional):
                 raise refuse_types("an entry", at, value)
             if at in result:

@@ -15,6 +15,8 @@ from uuid import UUID
 
 from sluice.schema.avro_types import AvroType
 from sluice.schema.compiled import ExactValue, MisfitError, keep_nanos
+from sluice.schema.tagged_values import list_avro_values
+from sluice.schema.time_units import NANOS_IN, TimeCount
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 FLOATS: Final = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
@@ -129,7 +131,7 @@ def _string(data: bytes, at: int, parts: Any = None, levels: int = 0) -> tuple[s
 
 
 def _scalar(of: AvroType) -> _Read:
-    size, symbols = of.size, of.symbols
+    size, symbols = of.size, list_avro_values(of.name, of.symbols)
 
     def read_bytes(data: bytes, at: int, parts: list[int], levels: int) -> tuple[Any, int]:
         length, at = _number(data, at)
@@ -166,6 +168,8 @@ def _with_meaning(of: AvroType, exactly: bool) -> _Read:
 
 def _choose_conversion(of: AvroType, exactly: bool) -> Callable[[Any], Any] | None:
     """From a value of the underlying type to that of its logical type."""
+    if exactly and not of.logical and of.kind in ("int", "long") and of.label in NANOS_IN:
+        return lambda value: TimeCount(value, of.label)
     if not of.logical or of.kind == "string":
         return None
     if of.logical == "uuid":
@@ -181,7 +185,7 @@ def _choose_conversion(of: AvroType, exactly: bool) -> Callable[[Any], Any] | No
         try:
             return origin + timedelta(0, 0, value * micros // units)
         except OverflowError:  # beyond the year 9999: an expression that asks for it finds a number
-            return value
+            return TimeCount(value, of.logical) if exactly else value
 
     if exactly and of.logical.endswith("nanos"):
         return lambda value: keep_nanos(convert(value), value)

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import math
 import struct
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, cast
+from functools import lru_cache, partial
+from typing import Any, Final, NamedTuple, cast
 
 from google.protobuf import json_format
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
+from sluice.schema.tagged_values import ProtobufEnumValues
 
 TIMESTAMP: Final = "google.protobuf.Timestamp"
 DURATION: Final = "google.protobuf.Duration"
@@ -20,6 +23,7 @@ _WRAPPERS: Final = {
     for name in ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
 }
 _LARGEST_FLOAT: Final = 3.4028235e38
+_CACHED_TYPES: Final = 1024
 _UNDECLARED: Final = "unknown fields"
 """A key that no schema has, with a value that JSON lacks: so no encoder takes the message as a whole."""
 
@@ -49,22 +53,49 @@ def view_message(message: Any, exactly: bool = False) -> Any:
     view: dict[str, Any] = {}
     if exactly and (len(cast(Any, UnknownFieldSet(message))) or any(f.is_extension for f, _ in message.ListFields())):
         view[_UNDECLARED] = b""
-    for field in message.DESCRIPTOR.fields:
-        shows_default = field.has_default_value and not field.containing_oneof
-        if field.has_presence and not shows_default and not message.HasField(field.name):
-            continue
-        value = getattr(message, field.name)
-        if not field.message_type:
-            view[field.name] = list(value) if field.is_repeated else value
-        elif not field.is_repeated:
-            view[field.name] = view_message(value, exactly)
-        elif not is_map(field):
-            view[field.name] = [view_message(item, exactly) for item in value]
-        elif field.message_type.fields_by_name["value"].message_type:
-            view[field.name] = {key: view_message(value[key], exactly) for key in value}
-        else:
-            view[field.name] = dict(value)
+    for field, may_be_absent, convert in _plan_fields(message.DESCRIPTOR, exactly):
+        if not may_be_absent or message.HasField(field):
+            view[field] = getattr(message, field) if convert is None else convert(getattr(message, field))
     return view
+
+
+class _FieldView(NamedTuple):
+    """The way that expressions see a field. ``convert`` is None if they see the value that Protobuf's library gives."""
+
+    name: str
+    may_be_absent: bool
+    convert: Callable[[Any], Any] | None
+
+
+@lru_cache(_CACHED_TYPES)
+def _plan_fields(descriptor: Any, exactly: bool) -> list[_FieldView]:
+    return [
+        _FieldView(
+            field.name,
+            field.has_presence and not (field.has_default_value and not field.containing_oneof),
+            _choose_conversion(field, exactly),
+        )
+        for field in descriptor.fields
+    ]
+
+
+def _choose_conversion(field: Any, exactly: bool) -> Callable[[Any], Any] | None:
+    if is_map(field):
+        inner = _choose_conversion(field.message_type.fields_by_name["value"], exactly)
+        return dict if inner is None else lambda entries: {key: inner(entries[key]) for key in entries}
+    convert: Callable[[Any], Any]
+    if field.message_type:
+        convert = partial(view_message, exactly=exactly)
+    elif field.enum_type:
+        convert = _list_enum_values(field.enum_type).__getitem__
+    else:
+        return list if field.is_repeated else None
+    return (lambda items: [convert(item) for item in items]) if field.is_repeated else convert
+
+
+@lru_cache(_CACHED_TYPES)
+def _list_enum_values(descriptor: Any) -> ProtobufEnumValues:
+    return ProtobufEnumValues(descriptor.full_name, {one.name: one.number for one in descriptor.values})
 
 
 def fill_message(message: Any, view: Any) -> None:

@@ -21,6 +21,7 @@ from sluice.schema.compiled import ExactValue, MisfitError
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
 from sluice.schema.json_schema import parse_exactly
 from sluice.schema.schema import Schema
+from sluice.schema.tagged_values import untag
 from sluice.schema.versions import VersionFinder
 
 _BINARY: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f]")
@@ -189,7 +190,7 @@ def export_value(value: Any, levels: int = _DEEPEST) -> Any:
         raise MisfitError("it is nested too deeply to be shown")
     match value:
         case str() | int() | None:
-            return value
+            return untag(value)
         case dict():
             return {k if isinstance(k, str) else json.dumps(k): export_value(v, levels - 1) for k, v in value.items()}
         case list():
