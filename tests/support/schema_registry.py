@@ -25,7 +25,7 @@ from urllib.parse import parse_qs, unquote
 
 from aiohttp import web
 
-from sluice.kafka.schema_registry import RegistryDownError
+from sluice.kafka import schema_registry as client
 
 
 class StandInRefusalError(Exception):
@@ -39,12 +39,24 @@ class StoredVersion:
 
 
 class StandInRegistry:
-    """The registry's state. ``requests`` has each method and path. `connect` needs no socket, `serve` opens one."""
+    """The registry's state. `connect` needs no socket, `serve` opens one.
+
+    Attributes:
+        requests: each method and path.
+        limit: the requests that it answers in any second. Others get status 429, as from Confluent Cloud.
+        retry_after: the seconds that such an answer asks for, or None for no header.
+        arrivals: the time of each request on the event loop's clock, and whether it was within the limit.
+        hides_deleted: as Apicurio does, it shows no soft-deleted version of a subject that has only such versions.
+    """
 
     def __init__(self, *, extended: bool = False, first_id: int = 1) -> None:
         self.extended, self.is_down = extended, False
         self.requests: list[tuple[str, str]] = []
         self.subjects: dict[str, dict[int, StoredVersion]] = {}
+        self.limit: int | None = None
+        self.retry_after: int | None = 1
+        self.arrivals: list[tuple[float, bool]] = []
+        self.hides_deleted = False
         self.levels: dict[str, str] = {}
         self._first_id = first_id
         self._schemas: dict[int, dict] = {}
@@ -57,10 +69,19 @@ class StandInRegistry:
         async def send(method, path, body):
             if self.is_down:
                 self.requests.append((method, path))
-                raise RegistryDownError("can't be reached: connection refused")
+                raise client.RegistryDownError("can't be reached: connection refused")
+            if not self.admit_request():
+                raise client.RegistryBusyError(self.retry_after)
             return self.answer(method, path, body)
 
         yield send
+
+    def admit_request(self) -> bool:
+        """Count a request; whether it is within the limit."""
+        now = asyncio.get_running_loop().time()
+        is_within = self.limit is None or sum(ok for time, ok in self.arrivals if time > now - 1) < self.limit
+        self.arrivals.append((now, is_within))
+        return is_within
 
     def answer(self, method: str, path: str, body: dict | None = None) -> tuple[int, object]:
         self.requests.append((method, path))
@@ -78,6 +99,7 @@ class StandInRegistry:
             case "GET", ["subjects", subject, "versions"]:
                 return list(self._list(subject, deleted))
             case "GET", ["subjects", subject, "versions", number]:
+                self._list(subject, deleted and not self.hides_deleted)
                 return self._describe(subject, self._find(subject, number, deleted), options if self.extended else {})
             case "POST", ["subjects", subject]:
                 versions, normalize = self._list(subject, deleted), options.get("normalize") == "true"
@@ -253,6 +275,9 @@ def serve(registry: StandInRegistry, tls: ssl.SSLContext | None = None, authoriz
             return web.json_response({"error_code": 401, "message": f"Unauthorized: {given}"}, status=401)
         if registry.is_down:
             return web.Response(status=503)
+        if not registry.admit_request():
+            headers = {} if registry.retry_after is None else {"Retry-After": str(registry.retry_after)}
+            return web.json_response({"error_code": 429, "message": "Too Many Requests"}, status=429, headers=headers)
         status, answer = registry.answer(request.method, request.raw_path, json.loads(await request.read() or "null"))
         return web.json_response(answer, status=status)
 

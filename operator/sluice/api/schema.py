@@ -12,10 +12,13 @@ from sluice.api.choices import Framing, SchemaFormat
 
 MAX_SCHEMA: Final = 100_000
 """Characters. It goes, escaped, into a record of the ledger and into a ConfigMap, which both take a megabyte."""
+MAX_WITH_IMPORTS: Final = 1_000_000
+"""Characters of a definition and its imports together. Imports are stored compressed, so one may have them all."""
 MAX_IMPORTS: Final = 100
 MAX_VERSIONS: Final = 200
 
 Definition = Annotated[str, Field(min_length=1, max_length=MAX_SCHEMA)]
+ImportedFile = Annotated[str, Field(min_length=1, max_length=MAX_WITH_IMPORTS)]
 SchemaId = Annotated[int, Field(ge=0, le=2**31 - 1)]
 SchemaGuid = Annotated[
     str,
@@ -85,8 +88,10 @@ class SchemaSource(Model):
     """The texts of one version of a schema."""
 
     definition: Definition = Field(description="The schema of this version.")
-    imports: dict[str, Definition] | None = Field(
-        default=None, max_length=MAX_IMPORTS, description="The files that this version refers to, by name."
+    imports: dict[str, ImportedFile] | None = Field(
+        default=None,
+        max_length=MAX_IMPORTS,
+        description="The files that this version refers to, by name. Protovalidate's files may be left out if `schema.imports` has them.",
     )
     message: MessageName | None = Field(
         default=None, description="Protobuf: the values' message in this version. Default: `schema.message`."
@@ -157,7 +162,7 @@ class TopicSchema(Model):
         default=None,
         description="The current version of the schema, as a string, so that Kubernetes stores it unchanged. With `registry: Follow` it may be left out; the subject's latest version is then the current one.",
     )
-    imports: dict[str, Definition] | None = Field(
+    imports: dict[str, ImportedFile] | None = Field(
         default=None,
         max_length=MAX_IMPORTS,
         description="The files that `definition` refers to, directly or through each other. A key is the full name of an Avro type, the file in a `$ref`, or the path of a Protobuf import. Sluice fetches no file.",
@@ -211,7 +216,7 @@ class TopicSchema(Model):
         default=None,
         min_length=1,
         max_length=64,
-        description="Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected shows a hash for this field too.",
+        description="Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected, or that uses a Protobuf number again, shows a hash for this field too.",
     )
     check_formats: bool = Field(
         default=True,
@@ -239,6 +244,10 @@ class VersionStatus(Model):
     id: int | None = Field(default=None, description="Schema id.")
     guid: str | None = Field(default=None, description="GUID, if it is known.")
     hash: str | None = Field(default=None, description="Hash of the definition and its imports.")
+    structure_hash: str | None = Field(
+        default=None,
+        description="Without a registry: hash of the definition and its imports without their comments and documentation, which may change while the id stays.",
+    )
 
 
 class SchemaStatus(VersionStatus):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sluice.api.choices import Framing
@@ -54,7 +55,8 @@ async def _add_registered_versions(
         problem = f"The schema registry {error}"
         if status and spec.definition is not None and status.hash == hash_text(own.text):
             versions = [SchemaVersion(own.text, status.id, status.guid, status.version)]
-    versions = [apply_options(one, spec) for one in versions if one.text.format == spec.format]
+    fitting = [one for one in versions if one.text.format == spec.format]
+    versions = await asyncio.to_thread(lambda: [apply_options(one, spec) for one in fitting])
     current = next((one for one in versions if one.id == current_id), versions[-1] if versions else None)
     known = "only the Topic's present version is known" if current else "the Topic's schema isn't known"
     notes = (f"{problem}. So {known}",) if problem else () if current else ("The Topic's subject has no version yet",)
@@ -67,6 +69,7 @@ async def _read_subjects(
 ) -> tuple[list[SchemaVersion], list[SchemaVersion]]:
     """The versions of values and of keys. Raises RegistryError."""
     from sluice.api.base import API_VERSION
+    from sluice.kafka.registry_pace import RegistryPace
     from sluice.kafka.schema_registry import RegistryAccess, RegistryClient, RegistryError, connect_by_http
     from sluice.kube.errors import ForbiddenError
 
@@ -78,7 +81,7 @@ async def _read_subjects(
     if registry.get("secretName"):
         raise RegistryError("needs a Secret that only the operator uses")
     async with connect_by_http(RegistryAccess(registry["url"])) as send:
-        client = RegistryClient(send, {}, lambda _: None, str)
+        client = RegistryClient(partial(RegistryPace().send, send), {}, lambda _: None, str)
         values = await client.read_subject(spec.subject_for(place.name))
         keys = await client.read_subject(f"{place.name}-key") if spec.key_framing is Framing.CONFLUENT else []
     return [one.version for one in values], [one.version for one in keys]

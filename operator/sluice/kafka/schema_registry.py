@@ -13,6 +13,8 @@ import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from email.utils import parsedate_to_datetime
 from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import quote
@@ -20,11 +22,12 @@ from urllib.parse import quote
 import aiohttp
 from yarl import URL
 
-from sluice.api.schema import MAX_IMPORTS, MAX_SCHEMA, MAX_VERSIONS
+from sluice.api.schema import MAX_IMPORTS, MAX_VERSIONS
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.schema.subjects import list_direct_imports
 from sluice.proxies import describe_proxy_error, proxy_for
+from sluice.schema.source_texts import remove_json_comments
 from sluice.schema.texts import SchemaText, SchemaVersion
 
 REQUEST_SECONDS: Final = 5.0
@@ -43,7 +46,7 @@ _TYPES: Final = {"Avro": "AVRO", "JSONSchema": "JSON", "Protobuf": "PROTOBUF"}
 _FORMATS: Final = {theirs: ours for ours, theirs in _TYPES.items()}
 
 Send = Callable[[str, str, Any], Awaitable[tuple[int, Any]]]
-"""Sends a method, a path and JSON or None. Returns the status, and the answer's JSON or None."""
+"""Sends a method, a path and JSON or None. Returns the status, and the answer's JSON or None; raises for status 429."""
 Reference = tuple[str, str, int]
 """An import's name, and its subject and version."""
 
@@ -54,6 +57,16 @@ class RegistryError(Exception):
 
 class RegistryDownError(RegistryError):
     """No request to the registry can succeed at present."""
+
+
+class RegistryBusyError(RegistryError):
+    """The registry limits the rate of requests. ``seconds``: how long it asks its clients to wait, if it says so."""
+
+    def __init__(self, seconds: float | None) -> None:
+        super().__init__(
+            "gets more requests than it allows (status 429): raise its limit, or lower the load of its other clients"
+        )
+        self.seconds = seconds
 
 
 class RegistryRefusedError(RegistryError):
@@ -77,6 +90,18 @@ def _make_tls(access: RegistryAccess) -> ssl.SSLContext:
         return ConnectionSettings((), True, access.ca_pem, access.cert_pem, access.key_pem).ssl_context()
     except KafkaUnreachableError as error:
         raise RegistryDownError(f"can't be asked, because {error.message}") from None
+
+
+def _parse_retry_after(headers: Mapping[str, str]) -> float | None:
+    """The seconds in the header ``Retry-After``, which has a number or a date."""
+    text = headers.get("Retry-After", "").strip()
+    if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text):
+        return float(text)
+    try:
+        now = parsedate_to_datetime(headers["Date"]) if "Date" in headers else datetime.now(UTC)
+        return max(0.0, (parsedate_to_datetime(text) - now).total_seconds())
+    except (TypeError, ValueError):
+        return None
 
 
 @asynccontextmanager
@@ -106,6 +131,8 @@ async def connect_by_http(access: RegistryAccess) -> AsyncIterator[Send]:
         except (aiohttp.ClientError, OSError, ValueError) as error:
             cause = error.os_error if isinstance(error, aiohttp.ClientConnectorError) else type(error).__name__
             raise RegistryDownError(f"can't be reached: {describe_proxy_error(error, proxy) or cause}") from None
+        if response.status == 429:
+            raise RegistryBusyError(_parse_retry_after(response.headers))
         if access.authorization and response.status >= 400:
             answer = answer.replace(access.authorization.partition(" ")[2].encode(), b"(redacted)")
         try:
@@ -162,8 +189,8 @@ class RegistryClient:
                 raise RegistryRefusedError(
                     f"has more than {MAX_VERSIONS} versions of {subject}, which is Sluice's limit"
                 )
-            memory = await self._update_memory(subject, numbers)
-            self._subjects[subject] = [replace(memory.versions[n], is_deleted=n not in live) for n in numbers]
+            known = (await self._update_memory(subject, numbers, live)).versions
+            self._subjects[subject] = [replace(known[n], is_deleted=n not in live) for n in numbers if n in known]
         return self._subjects[subject]
 
     async def find_version(self, subject: str, text: SchemaText) -> SchemaVersion | None:
@@ -186,7 +213,7 @@ class RegistryClient:
         """Set the subject's compatibility level."""
         await self._ask("PUT", "config", subject, body={"compatibility": level}, may_lack=False)
 
-    async def _update_memory(self, subject: str, numbers: list[int]) -> SubjectMemory:
+    async def _update_memory(self, subject: str, numbers: list[int], live: list[int]) -> SubjectMemory:
         memory = self._memory.setdefault(subject, SubjectMemory())
         # A subject that was deleted for good and created again has the same numbers.
         if (last := max(memory.versions.keys() & numbers, default=None)) is not None:
@@ -197,6 +224,8 @@ class RegistryClient:
         for number in numbers:
             if number not in memory.versions:
                 if (found := await self._fetch(subject, number)) is None:
+                    if number not in live:
+                        continue  # Apicurio lists soft-deleted versions, but shows none while all of them are deleted
                     raise RegistryError(f"lacks version {number} of {subject}, which it lists")
                 memory.versions[number] = await self._add_imports(subject, found)
             for referenced in memory.versions[number].subjects:
@@ -238,7 +267,9 @@ class RegistryClient:
                 if version is None:
                     return None
                 references.append({"name": name, "subject": where, "version": version})
-            request = {"schema": text.definition, "schemaType": _TYPES[text.format]}
+            # Only registries that use Avro's Java library take comments.
+            definition = remove_json_comments(text.definition) if text.format == "Avro" else text.definition
+            request = {"schema": definition, "schemaType": _TYPES[text.format]}
             return request | ({"references": references} if references else {})
 
         number = None
@@ -273,10 +304,7 @@ class RegistryClient:
     async def _fetch(self, subject: str, number: int) -> RegisteredVersion | None:
         if (subject, number) not in self._fetched:
             answer = await self._ask("GET", "subjects", subject, f"/versions/{number}?deleted=true")
-            found = None if answer is None else self._parse(subject, answer)
-            if found and len(found.version.text.definition) > MAX_SCHEMA:
-                raise RegistryRefusedError(f"has a version of {subject} beyond Sluice's {MAX_SCHEMA:,} characters")
-            self._fetched[subject, number] = found
+            self._fetched[subject, number] = None if answer is None else self._parse(subject, answer)
         return self._fetched[subject, number]
 
     async def _add_imports(self, subject: str, found: RegisteredVersion) -> RegisteredVersion:

@@ -9,6 +9,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from sluice.schema.source_texts import remove_json_comments
+from sluice.schema.time_units import UNIT_OF_NAME
+
 NO_DEFAULT: Final = object()
 PER_SECOND: Final = {"millis": 10**3, "micros": 10**6, "nanos": 10**9}
 _PRIMITIVES: Final = ("null", "boolean", "int", "long", "float", "double", "bytes", "string")
@@ -17,16 +20,6 @@ _LOGICAL_TYPES: Final = {
     *(("int", "date"), ("int", "time-millis"), ("long", "time-micros"), ("string", "uuid")),
     *(("long", f"{local}timestamp-{unit}") for local in ("", "local-") for unit in PER_SECOND),
 }
-_DEBEZIUM: Final = {
-    "io.debezium.time.Date": "date",
-    "io.debezium.time.Time": "time-millis",
-    "io.debezium.time.MicroTime": "time-micros",
-    "io.debezium.time.NanoTime": "time-nanos",
-    "io.debezium.time.Timestamp": "timestamp-millis",
-    "io.debezium.time.MicroTimestamp": "timestamp-micros",
-    "io.debezium.time.NanoTimestamp": "timestamp-nanos",
-}
-"""Debezium states units only in Kafka Connect's ``connect.name``. They are compared, and change no value."""
 _WORD: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _NAMESPACE: Final = re.compile(r"([\w-]+(\.[\w-]+)*)?", re.ASCII)
 """More than the specification allows: registries hold namespaces with hyphens."""
@@ -85,7 +78,7 @@ class AvroType:
     @property
     def has_known_meaning(self) -> bool:
         """Whether ``label`` states a meaning that differs from that of every other such label."""
-        return bool(self.logical) or self.label in _DEBEZIUM.values() or self.label.startswith("decimal with")
+        return bool(self.logical) or self.label in UNIT_OF_NAME.values() or self.label.startswith("decimal with")
 
     @property
     def per_second(self) -> int:
@@ -135,7 +128,7 @@ def _load(text: str, place: _Place) -> Any:
     import orjson  # here, since few topics have a schema
 
     try:
-        return orjson.loads(text)
+        return orjson.loads(remove_json_comments(text))
     except orjson.JSONDecodeError as error:
         raise place.fault(f"it isn't JSON: {error}") from None
 
@@ -249,7 +242,7 @@ def _add_meaning(scalar: AvroType, node: dict[str, Any]) -> AvroType:
     """Apply ``logicalType``. As the specification says, one that is unknown or invalid doesn't change the values."""
     meaning, precision, scale = node.get("logicalType"), node.get("precision"), node.get("scale", 0)
     if isinstance(label := meaning or node.get("connect.name"), str):
-        scalar.label = f"decimal with scale {scale}" if meaning == "decimal" else _DEBEZIUM.get(label, label)
+        scalar.label = f"decimal with scale {scale}" if meaning == "decimal" else UNIT_OF_NAME.get(label, label)
     if not isinstance(meaning, str):
         return scalar
     if (scalar.kind, meaning) in _LOGICAL_TYPES or (meaning == "uuid" and scalar.size == 16):

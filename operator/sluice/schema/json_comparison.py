@@ -12,6 +12,7 @@ from jsonschema_rs import ReferencingError
 from sluice.schema.compiled import ChangeVerdict, SchemaDifference
 from sluice.schema.json_formulas import Formula, FormulaBuilder, Formulas, OpaqueKeywordError, UndecidedError
 from sluice.schema.json_search import ValueSearch
+from sluice.schema.json_units import compare_units
 
 if TYPE_CHECKING:
     from sluice.schema.json_schema import JsonSchema
@@ -24,15 +25,6 @@ _NEW_PROPERTY: Final = (
     " other content would be rejected"
 )
 _NO_PROOF: Final = "no value was found that the reader's schema rejects here, but there may be one"
-_IDLE: Final = (
-    "the keyword is stricter for the reader. It rejects no more values where it stands, which may be a mistake, but"
-    " registries that compare keyword by keyword refuse that"
-)
-_LIMITS: Final = {"type", "enum", "const", "multipleOf"}
-_LIMITS.update(end + size for end in ("min", "max") for size in ("imum", "Length", "Items", "Properties"))
-_PARTS: Final = {"allOf", "anyOf", "oneOf", "not", "if", "then", "else", "contains", "propertyNames"}
-_PARTS.update(("items", "prefixItems", "additionalItems", "additionalProperties"))
-_NAMED_PARTS: Final = {"properties", "patternProperties", "dependencies", "dependentSchemas"}
 
 
 def compare_json_schemas(reader: JsonSchema, writer: JsonSchema) -> list[SchemaDifference]:
@@ -51,6 +43,7 @@ def compare_json_schemas(reader: JsonSchema, writer: JsonSchema) -> list[SchemaD
 
 
 def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[SchemaDifference]:
+    yield from compare_units(reader, writer, _TOP)
     formulas = Formulas()
     of_reader = FormulaBuilder(formulas, of_writer=False, checks_formats=reader.text.checks_formats)
     of_writer = FormulaBuilder(formulas, of_writer=True, checks_formats=writer.text.checks_formats)
@@ -60,11 +53,9 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
     )
     search = ValueSearch(formulas, of_reader.declared - of_writer.declared)
     given = {part.key for part in _list_conditions(written, formulas)}
-    passes = True
     for condition in _list_conditions(read, formulas):
         if condition.key in given or not (found := search.find([(written, True), (condition, False)])):
             continue
-        passes = False
         if found.doubt in search.unchecked:
             yield SchemaDifference(ChangeVerdict.BREAKING, _TOP + found.doubt, search.unchecked[found.doubt])
             continue
@@ -77,35 +68,6 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
                 continue
         yield SchemaDifference(ChangeVerdict.UNKNOWN, _TOP + (found.doubt or condition.field), _NO_PROOF)
     yield from (SchemaDifference(ChangeVerdict.NOTE, _TOP + field, _NEW_PROPERTY) for field in search.assumed)
-    for place, wide, narrow in _pair_limits(writer.root.contents, reader.root.contents, "#") if passes else ():
-        claims = [(of_writer.build(wide, reader.root), True), (of_reader.build(narrow, reader.root), False)]
-        if (found := search.find(claims)) and found.doubt is None:
-            yield SchemaDifference(ChangeVerdict.UNKNOWN, place, _IDLE)
-
-
-def _pair_limits(old: Any, new: Any, place: str) -> Iterator[tuple[str, Any, Any]]:
-    """Each limit that has changed in its place, as two schemas of which the second must allow all of the first."""
-    if old == new:
-        return
-    if isinstance(old, list) and isinstance(new, list):
-        texts = [{json.dumps(part, sort_keys=True): at for at, part in enumerate(parts)} for parts in (old, new)]
-        gone, added = ([at for text, at in own.items() if text not in other] for own, other in (texts, texts[::-1]))
-        if len(gone) == len(added) == 1:
-            yield from _pair_limits(old[gone[0]], new[added[0]], f"{place}/{added[0]}")
-    elif new is False:
-        yield place, True, False
-    elif isinstance(old, dict) and isinstance(new, dict):
-        for word in (word for word in old if word in new and old[word] != new[word]):
-            if word in _LIMITS:
-                yield f"{place}/{word}", {word: old[word]}, {word: new[word]}
-            elif word in _NAMED_PARTS and isinstance(old[word], dict) and isinstance(new[word], dict):
-                for name in (name for name in old[word] if name in new[word]):
-                    yield from _pair_limits(old[word][name], new[word][name], f"{place}/{word}/{name}")
-            elif word in _PARTS:
-                for inner, wide, narrow in _pair_limits(old[word], new[word], f"{place}/{word}"):
-                    yield from [(inner, wide, narrow)] * (word != "not") + [(inner, narrow, wide)] * (
-                        word in ("not", "if")
-                    )
 
 
 def _list_conditions(formula: Formula, formulas: Formulas) -> list[Formula]:

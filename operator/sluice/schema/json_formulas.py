@@ -82,6 +82,20 @@ def _compile_keywords(keywords: str, draft: int) -> library.Validator:
     return build(json.loads(keywords), validate_formats=True, offline=True, pattern_options=library.RegexOptions())
 
 
+def _hides_siblings(schema: dict[str, Any], scope: library.Resolved) -> bool:
+    """Drafts up to 7 ignore all that is beside ``$ref``."""
+    return scope.draft <= library.Draft7 and "$ref" in schema
+
+
+def enter_scope(schema: dict[str, Any], scope: library.Resolved) -> library.Resolved:
+    """The scope of the references in a schema that stands within ``scope``. The schema's ``$id`` begins a new one."""
+    own_id = schema.get("id" if scope.draft == library.Draft4 else "$id")
+    if not isinstance(own_id, str) or own_id.startswith("#") or _hides_siblings(schema, scope):
+        return scope
+    entered = scope.resolver.base_uri.endswith(own_id.strip("./#")) and schema == scope.contents
+    return scope if entered else scope.resolver.lookup(own_id)
+
+
 class Formulas:
     """The formulas of one comparison, and its budget of steps."""
 
@@ -175,11 +189,8 @@ class FormulaBuilder:
         """The formula of a schema that stands within ``scope``, at ``step`` from the value of its parent."""
         if isinstance(schema, bool):
             return self._make("all" if schema else "any")
-        own_id = schema.get("id" if scope.draft == library.Draft4 else "$id")
-        hidden = scope.draft <= library.Draft7 and "$ref" in schema  # these drafts ignore all that is beside it
-        if isinstance(own_id, str) and not own_id.startswith("#") and not hidden:
-            entered = scope.resolver.base_uri.endswith(own_id.strip("./#")) and schema == scope.contents
-            scope = scope if entered else scope.resolver.lookup(own_id)
+        scope = enter_scope(schema, scope)
+        hidden = _hides_siblings(schema, scope)
         unknown = {word for draft, words in _KEYWORDS_SINCE.items() if scope.draft < draft for word in words}
         schema = {word: schema[word] for word in (["$ref"] if hidden else schema) if word not in unknown}
         outer, self._field = self._field, self._field + step

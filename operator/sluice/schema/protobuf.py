@@ -15,6 +15,7 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 from sluice.schema.compiled import MisfitError, SchemaDifference, Violation
 from sluice.schema.protobuf_comparison import MessageComparison
 from sluice.schema.protobuf_files import compile_files
+from sluice.schema.protobuf_names import TypeLikeness, judge_likeness
 from sluice.schema.protobuf_values import fill_message, view_message
 from sluice.schema.texts import SchemaText, check_text_limits
 
@@ -83,7 +84,7 @@ class ProtobufSchema:
 
     def _make_parser(self, writer: ProtobufSchema) -> Callable[[bytes], Any]:
         comparison = MessageComparison()
-        comparison.compare_values(self.message, writer.message)
+        comparison.compare_values(self.message, writer.message, are_named=self._is_named and writer._is_named)
         if not comparison.guards:
             return self._parse
 
@@ -124,14 +125,44 @@ class ProtobufSchema:
         return payload
 
     def compare(self, writer: ProtobufSchema) -> list[SchemaDifference]:
-        """The differences of the message; if none is named, also of the definition's other messages, by name."""
+        """The differences of the message; if none is named, also of the definition's other messages."""
+        return self.compare_types(writer).differences
+
+    def compare_types(self, writer: ProtobufSchema) -> MessageComparison:
+        """The comparison that `compare` takes its result from."""
         comparison = MessageComparison()
-        comparison.compare_values(self.message, writer.message)
-        for indexes, name in writer._names.items():
-            if not self._is_named and len(indexes) == 1 and indexes != writer.indexes:
-                reader = self._pool.FindMessageTypeByName(name) if name in self._names.values() else None
-                comparison.compare_other(reader, writer._pool.FindMessageTypeByName(name))
-        return comparison.differences
+        comparison.compare_values(self.message, writer.message, are_named=self._is_named and writer._is_named)
+        own, lacking = self.message.file.message_types_by_name, []
+        for message in () if self._is_named else writer.message.file.message_types_by_name.values():
+            renamed = (other for other in own.values() if judge_likeness(other, message) is TypeLikeness.RENAMED)
+            if message == writer.message:
+                continue
+            if (reader := own.get(message.name) or next(renamed, None)) is None:
+                lacking.append(message)
+            else:
+                comparison.compare_other(reader, message)
+        # A message that has changed more than its name was compared already if it is the type of a field.
+        compared = {written.full_name for _, written in comparison.pairs}
+        for message in lacking:
+            if message.full_name not in compared:
+                comparison.compare_other(None, message)
+        return comparison
+
+
+def find_message_name(text: SchemaText, wanted: str) -> str | None:
+    """The full name that a message has in a version, perhaps in another package; None if the version lacks it.
+
+    Waits for a child process.
+    """
+    if isinstance(compiled := compile_files(text.definition, text.imports), str):
+        return None
+    file = FileDescriptorSet.FromString(compiled).file[-1]
+    names = [name for _, name in _list_messages(file.message_type, file.package, ())]
+    relative = {name.removeprefix(f"{file.package}."): name for name in names}
+    if wanted.removeprefix(".") in names:
+        return wanted
+    endings = [ending for ending in relative if f".{wanted}".endswith(f".{ending}")]
+    return relative[max(endings, key=len)] if endings else None
 
 
 def _list_messages(

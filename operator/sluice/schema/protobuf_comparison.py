@@ -10,6 +10,7 @@ from typing import Any, Final
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto
 
 from sluice.schema.compiled import ChangeVerdict, MisfitError, SchemaDifference
+from sluice.schema.protobuf_names import TypeLikeness, find_enum_value, judge_likeness, list_members
 from sluice.schema.protobuf_values import DURATION, TIMESTAMP, is_map
 
 _INT32: Final = range(-(2**31), 2**31)
@@ -44,34 +45,39 @@ class MessageComparison:
     """A comparison of a reader's messages with a writer's. All arguments are descriptors.
 
     ``guards``: for the full name of a writer's message, each breaking change as a test and its description.
+    ``pairs``: each message or enum of the reader that was compared, with the writer's.
     """
 
     def __init__(self) -> None:
         self.differences: list[SchemaDifference] = []
         self.guards: dict[str, list[tuple[_Test, str]]] = {}
+        self.pairs: list[tuple[Any, Any]] = []
         self._seen: set[tuple[str, str]] = set()
         self._todo: deque[tuple[Any, Any, _Path]] = deque()
         self._pairs = 0
 
-    def compare_values(self, reader: Any, writer: Any) -> None:
-        """Compare the messages of records' values."""
-        if reader.full_name == writer.full_name:
-            return self.compare_other(reader, writer)
-        reason = f"values are read as {reader.full_name}, and written as {writer.full_name}"
-        return self._break(
-            writer, (), reason + "; keep the name, and set spec.schema.message to it", {}, lambda _: True
-        )
+    def compare_values(self, reader: Any, writer: Any, *, are_named: bool = False) -> None:
+        """Compare the messages of records' values. ``are_named``: neither is chosen only by its place in its file."""
+        likeness = judge_likeness(reader, writer)
+        change = f"values are read as {reader.full_name}, and written as {writer.full_name}"
+        if likeness is TypeLikeness.UNRELATED or (likeness is TypeLikeness.REPLACED and not are_named):
+            remedy = "set spec.schema.message to the message of the values"
+            self._break(writer, (), f"{change}, which is another message; {remedy}", {}, lambda _: True)
+        elif likeness in (TypeLikeness.SIMILAR, TypeLikeness.REPLACED):
+            self._add(ChangeVerdict.UNKNOWN, writer.name, f"{change}, which may have another meaning")
+        elif reader.full_name != writer.full_name:
+            self._add(ChangeVerdict.NOTE, writer.name, f"the reader calls the message {reader.full_name}")
+        self.compare_other(reader, writer)
 
     def compare_other(self, reader: Any, writer: Any) -> None:
-        """Compare a message, and all that it contains, with the reader's of the same name, if there is one."""
+        """Compare a message, and all that it contains, with the reader's. ``reader`` is None if that lacks it."""
         if reader is None:
             reason = "the reader's definition lacks this message; if no value is one, set spec.schema.message"
             return self._break(writer, (), reason, {}, lambda _: True)
         self._todo.append((reader, writer, ()))
         while self._todo and self._pairs <= _MOST_PAIRS:
             reader, writer, path = self._todo.popleft()
-            if (reader.full_name, writer.full_name) not in self._seen:
-                self._seen.add((reader.full_name, writer.full_name))
+            if self._add_pair(reader, writer):
                 self._pairs += len(reader.fields) + len(writer.fields)
                 self._compare_messages(reader, writer, path)
         for _, unseen, _ in self._todo:
@@ -88,9 +94,17 @@ class MessageComparison:
             if is_affected(message):
                 raise MisfitError(description)
         for field, _ in message.ListFields():
-            if field.message_type and not field.is_extension:
+            if field.message_type:
                 for inner in _list_values(message, field):
                     self.check_message(inner)
+
+    def _add_pair(self, reader: Any, writer: Any) -> bool:
+        """Note that two types are compared; returns whether that is the first time."""
+        if (reader.full_name, writer.full_name) in self._seen:
+            return False
+        self._seen.add((reader.full_name, writer.full_name))
+        self.pairs.append((reader, writer))
+        return True
 
     def _add(self, verdict: ChangeVerdict, field: str, reason: str, example: str | None = None) -> None:
         self.differences.append(SchemaDifference(verdict, field, reason, example))
@@ -102,13 +116,19 @@ class MessageComparison:
                 key = example.get("key", "a" if _name_type(field.message_type.fields[0]) == "string" else 1)
                 example = {field.name: {key: example.get("value", _make_sample(field.message_type.fields[1]))}}
             else:
-                example = {field.name: [example] if field.is_repeated else example}
+                example = {_name_field(field): [example] if field.is_repeated else example}
         self._add(ChangeVerdict.BREAKING, place, reason, json.dumps(example))
         self.guards.setdefault(writer.full_name, []).append((test, f"{place}: {reason}"))
 
     def _compare_messages(self, reader: Any, writer: Any, path: _Path) -> None:
-        for written in writer.fields:
-            self._compare_field(reader, written, path)
+        own = list_members(reader)
+        by_number, by_name = {field.number: field for field in own}, {field.name: field for field in own}
+        for written in list_members(writer):
+            read = by_number.get(written.number)
+            namesake = read if read and read.name == written.name else by_name.get(written.name)
+            if namesake and (namesake.is_extension or written.is_extension) and _has_field(writer, namesake):
+                namesake = None  # extensions in different scopes may share a name
+            self._compare_field(reader, read, namesake, written, path)
         for read in reader.fields:
             written = writer.fields_by_number.get(read.number)
             if read.is_required and not (written and written.is_required):
@@ -125,17 +145,17 @@ class MessageComparison:
                 example = {field.name: _make_sample(field) for field in (fields[0], apart[0])}
                 self._break(writer, path, reason, example, _count_set(fields, more_than=1), oneof.name)
 
-    def _compare_field(self, reader: Any, written: Any, path: _Path) -> None:
+    def _compare_field(self, reader: Any, read: Any, namesake: Any, written: Any, path: _Path) -> None:
+        """``read`` and ``namesake``: the reader's fields with the number and with the name of ``written``, or None."""
         writer, is_set = written.containing_type, _count_set([written], more_than=0)
-        read, namesake = reader.fields_by_number.get(written.number), reader.fields_by_name.get(written.name)
-        place = _name_place(writer, path, written.name)
+        place = _name_place(writer, path, _name_field(written))
 
         # Without presence, a field that is left out is a zero or an empty string.
         has_value = is_set if written.has_presence or written.is_repeated else lambda _: True
 
         def refuse(reason: str, test: _Test = has_value, sample: Any = None) -> None:
             example = _make_sample(written) if sample is None else [sample] if written.is_repeated else sample
-            self._break(writer, path, reason, {written.name: example}, test, written.name)
+            self._break(writer, path, reason, {_name_field(written): example}, test, _name_field(written))
 
         def refuse_values(reason: str, is_kept: Callable[[Any], bool], sample: Any) -> None:
             refuse(reason, lambda message: not all(map(is_kept, _list_values(message, written))), sample)
@@ -171,8 +191,13 @@ class MessageComparison:
             return refuse("a number and a list of numbers have different encodings", lambda _: True)
         if read.name != written.name:
             self._add(ChangeVerdict.NOTE, place, f"the reader calls the field {read.name}, and so must expressions")
-        if all(inner) and inner[0].name != inner[1].name and not is_map(written):
+        likeness = judge_likeness(inner[1], inner[0]) if all(inner) and not is_map(written) else TypeLikeness.SAME
+        if likeness is TypeLikeness.RENAMED:
+            self._add(ChangeVerdict.NOTE, place, f"the reader calls the field's type {names[1]}")
+        elif likeness is not TypeLikeness.SAME:
             self._add(ChangeVerdict.UNKNOWN, place, f"{change}, which may have another meaning")
+        if written.enum_type and read.enum_type:
+            self._add_pair(read.enum_type, written.enum_type)
         if read.message_type:
             return self._todo.append((read.message_type, written.message_type, (*path, written)))
         if (old, new) == ("bytes", "string"):
@@ -184,16 +209,17 @@ class MessageComparison:
             if lost:
                 refuse_values(f"{change}, which can't hold {lost[0]}", lambda value: value in kept, lost[0])
         for value in written.enum_type.values if written.enum_type and read.enum_type else ():
-            if (same := read.enum_type.values_by_name.get(value.name)) is None:
-                other = read.enum_type.values_by_number.get(value.number)
+            same = find_enum_value(read.enum_type, value)
+            if same is not None and same.number != value.number:
+                reason = f"{value.name} is {value.number} for the writer and {same.number} for the reader"
+                refuse_values(reason, value.number.__ne__, value.name)
+            elif same is None or same.name != value.name:
+                other = same or read.enum_type.values_by_number.get(value.number)
                 self._add(
                     ChangeVerdict.NOTE,
                     place,
                     f"the reader takes {value.name} for {other.name if other else 'a bare number'}",
                 )
-            elif same.number != value.number:
-                reason = f"{value.name} is {value.number} for the writer and {same.number} for the reader"
-                refuse_values(reason, value.number.__ne__, value.name)
         if not read.is_repeated and not written.is_required and _find_default(read) != _find_default(written):
             self._break(
                 writer,
@@ -201,9 +227,18 @@ class MessageComparison:
                 "the defaults differ, so an unset field changes its value",
                 {},
                 lambda m: not is_set(m),
-                written.name,
+                _name_field(written),
             )
         return None
+
+
+def _has_field(message: Any, field: Any) -> bool:
+    return any((own.number, own.name) == (field.number, field.name) for own in list_members(message))
+
+
+def _name_field(field: Any) -> str:
+    """A field's name as in Protobuf's JSON, which has an extension's full name in brackets."""
+    return f"[{field.full_name}]" if field.is_extension else str(field.name)
 
 
 def _name_type(field: Any) -> str:
@@ -212,7 +247,7 @@ def _name_type(field: Any) -> str:
 
 def _name_place(message: Any, path: _Path, name: str) -> str:
     top = path[0].containing_type if path else message
-    return ".".join(filter(None, [top.name, *(field.name for field in path), name]))
+    return ".".join(filter(None, [top.name, *map(_name_field, path), name]))
 
 
 def _make_sample(field: Any) -> Any:
@@ -236,7 +271,7 @@ def _find_default(field: Any) -> Any:
 
 def _list_values(message: Any, field: Any) -> Iterable[Any]:
     """The values that a message has in a field, its default included; for a map, its entries."""
-    value = getattr(message, field.name)
+    value = message.Extensions[field] if field.is_extension else getattr(message, field.name)
     if is_map(field):
         return [value.GetEntryClass()(key=key, value=value[key]) for key in value]
     return list(value) if field.is_repeated else [value]

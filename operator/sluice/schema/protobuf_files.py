@@ -47,13 +47,14 @@ def compile_files(definition: str, imports: tuple[tuple[str, str], ...]) -> byte
         if not _FILE_NAME.fullmatch(name) or name == DEFINITION:
             return f"{name!r} can't be the name of an import: use a relative path without .., such as shop/money.proto"
     tools = _find_folder("grpc_tools")
-    arguments = [f"-Igoogle/protobuf={tools}/_proto/google/protobuf", f"-Igoogle/type={_find_folder('google.type')}"]
+    arguments = [f"-Igoogle/protobuf={tools}/_proto/google/protobuf"]
+    arguments += [f"-Igoogle/{name}={_find_folder(f'google.{name}')}" for name in ("type", "api", "rpc")]
     compiled = FileDescriptorSet()
     with TemporaryDirectory(prefix="sluice-protoc-") as folder:
         # Files are stored by number, and protoc is told their names: so no name is a path, and no folder is searched.
         names = {}
         for number, (name, text) in enumerate({**_CONFLUENT_FILES, **dict(imports), DEFINITION: definition}.items()):
-            if file := _decode_file(text):
+            if file := decode_file(text):
                 file.name = name
                 compiled.file.append(file)
             else:
@@ -79,7 +80,7 @@ def _find_folder(package: str) -> Path:
     return Path(next(iter(spec.submodule_search_locations)))
 
 
-def _decode_file(text: str) -> FileDescriptorProto | None:
+def decode_file(text: str) -> FileDescriptorProto | None:
     """The descriptor in a text that is Base64, as registries and confluent-kafka's serializer exchange them."""
     try:
         file = FileDescriptorProto.FromString(b64decode("".join(text.split()), validate=True))

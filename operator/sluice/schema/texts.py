@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from sluice.schema.source_texts import defines_only_options, list_protobuf_imports
+
 if TYPE_CHECKING:
     from sluice.api.schema import SchemaSource, TopicSchema
 
@@ -50,7 +52,13 @@ def check_text_limits(text: SchemaText) -> None:
 def make_text(spec: TopicSchema, source: SchemaSource | None = None) -> SchemaText:
     """The text of a Topic's current version, or of ``source`` with the Topic's options."""
     own = source or spec
-    imports = tuple(sorted((own.imports or {}).items()))
+    files = own.imports or {}
+    # Protovalidate's file is so large that a copy in each version would soon exceed the size of an object.
+    shared = {name: file for name, file in (spec.imports or {}).items() if defines_only_options(name)}
+    if shared and not any(map(defines_only_options, files)):
+        imported = (name for file in (own.definition or "", *files.values()) for name in list_protobuf_imports(file))
+        files = files | shared if any(name in shared for name in imported) else files
+    imports = tuple(sorted(files.items()))
     message = own.message or spec.message
     return SchemaText(spec.format.value, own.definition or "", imports, message, checks_formats=spec.check_formats)
 

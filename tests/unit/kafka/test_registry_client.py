@@ -86,7 +86,7 @@ def answer_version(**fields):
         (lambda _: web.Response(body=bytes(2**20 + 1)), UserError, "more than 1 MiB"),
         (lambda _: web.json_response(list(range(201))), UserError, "more than 200 versions"),
         (answer_version(), UserError, "more than 100 references"),
-        (answer_version(schema="x" * 100_001), UserError, "beyond Sluice's 100,000 characters"),
+        (lambda _: web.Response(status=429, headers={"Retry-After": "60"}), WaitingError, "more requests than it"),
         (answer_version(schemaType="XML"), WaitingError, "doesn't describe a version"),
     ],
 )
@@ -101,6 +101,37 @@ async def test_other_answers_end_in_a_message(answer, error, why):
         with pytest.raises(error, match=why):
             await read_subject(str(server.make_url("/api/")))
     assert all(path.startswith("/api/subjects/") for path in paths)
+
+
+@pytest.mark.parametrize(
+    ("headers", "seconds"),
+    [
+        ({"Retry-After": "7"}, 7),
+        ({"Retry-After": "Fri, 02 Jan 2026 10:00:09 GMT", "Date": "Fri, 02 Jan 2026 10:00:00 GMT"}, 9),
+        ({"Retry-After": "soon"}, None),
+        ({}, None),
+    ],
+)
+async def test_status_429_says_how_long_to_wait(headers, seconds):
+    async def handle(_):
+        return web.Response(status=429, headers=headers)
+
+    async with (
+        RawTestServer(handle, host="127.0.0.1") as server,
+        schema_registry.connect_by_http(schema_registry.RegistryAccess(str(server.make_url("")))) as send,
+    ):
+        with pytest.raises(schema_registry.RegistryBusyError) as raised:
+            await send("GET", "/subjects", None)
+    assert raised.value.seconds == seconds
+
+
+async def test_a_request_beyond_the_limit_is_repeated_no_sooner_than_the_registry_asks():
+    registry = StandInRegistry()
+    registry.limit = 1
+    with serve(registry) as url:
+        assert await read_subject(url) == []
+    *_, (refused_at, is_answered), (repeated_at, _) = registry.arrivals
+    assert (is_answered, repeated_at - refused_at > 0.99) == (False, True)
 
 
 async def test_a_silent_registry_is_given_up(monkeypatch):

@@ -107,7 +107,7 @@ def test_no_drawn_value_breaks_where_the_comparison_finds_nothing() -> None:
         writes, reads = (
             jsonschema_rs.validator_for(s, validate_formats=True, offline=True).is_valid for s in (old, new)
         )
-        found = [one for one in reader.compare(writer) if one.field[0] != "#"]  # no verdicts on single keywords
+        found = reader.compare(writer)
         verdict = next((v for v in ("Breaking", "Unknown", "Note") if v in [f.verdict for f in found]), "Compatible")
         seen[verdict] += 1
         for example in (json.loads(each.example) for each in found if each.verdict == "Breaking"):

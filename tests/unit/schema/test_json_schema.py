@@ -176,9 +176,9 @@ EVENTS = [event(f"e{number}", id=INTEGER, note=TEXT) for number in range(12)]
         (record(a=TEXT), record(a={"pattern": "[0-9]*"}), {"value.a": "Unknown"}),
         ({"pattern": "[a-f]*"}, {"pattern": ".*"}, {"value": "Unknown"}),
         ({"pattern": "[a-f]*", "maxLength": 3}, {"pattern": "[a-f]*"}, {}),
-        ({"enum": [5], "minimum": 0}, {"enum": [5], "minimum": 1}, {"#/minimum": "Unknown"}),
-        (DRAFT_7 | {"additionalItems": TEXT}, DRAFT_7 | {"additionalItems": False}, {"#/additionalItems": "Unknown"}),
-        ({"anyOf": [{}, TEXT]}, {"anyOf": [INTEGER, {}]}, {"#/anyOf/0/type": "Unknown"}),
+        ({"enum": [5], "minimum": 0}, {"enum": [5], "minimum": 1}, {}),
+        (DRAFT_7 | {"additionalItems": TEXT}, DRAFT_7 | {"additionalItems": False}, {}),
+        ({"anyOf": [{}, TEXT]}, {"anyOf": [INTEGER, {}]}, {}),
         ({"anyOf": [TEXT, INTEGER]}, {"anyOf": [{"type": "number"}, TEXT]}, {}),
         ({"not": {"maximum": 5}}, {"not": {"maximum": 3}}, {}),
         (TEXT, {"$dynamicRef": "#/$defs/a", "$defs": {"a": TEXT}}, {"value": "Unknown"}),
@@ -186,6 +186,25 @@ EVENTS = [event(f"e{number}", id=INTEGER, note=TEXT) for number in range(12)]
 )
 def test_a_change_gets_its_verdict_at_its_field(writer: Any, reader: Any, expected: dict[str, str]) -> None:
     assert verdicts(reader, writer) == expected
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "breaks"),
+    [
+        ("io.debezium.time.Timestamp", "io.debezium.time.MicroTimestamp", True),
+        ("io.debezium.time.MicroTime", "io.debezium.time.Time", True),
+        ("io.debezium.time.Date", "org.apache.kafka.connect.data.Timestamp", True),
+        ("io.debezium.time.Timestamp", "org.apache.kafka.connect.data.Timestamp", False),
+        ("Time of the order", "io.debezium.time.Timestamp", False),
+    ],
+)
+def test_another_unit_in_a_title_is_a_breaking_change(old: str, new: str, breaks: bool) -> None:
+    def make_envelope(title: str) -> dict[str, Any]:
+        row = record(at={"oneOf": [{"type": "null"}, INTEGER | {"title": title}]}, parent={"$ref": "#/$defs/row"})
+        return record(after={"items": {"$ref": "#/$defs/row"}}) | {"$defs": {"row": row}}
+
+    found = verdicts(make_envelope(new), make_envelope(old))
+    assert [field for field, verdict in found.items() if verdict == "Breaking"][:1] == ["value.after[].at"] * breaks
 
 
 def test_a_change_within_an_import_is_found_with_an_example() -> None:

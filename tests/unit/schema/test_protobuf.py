@@ -178,10 +178,20 @@ CHANGES = [
     ("oneof o { int32 a = 1; bool b = 2; }", "oneof o { int32 a = 1; }", {"b": "Breaking"}),
     ("map<string, int64> a = 1;", "map<string, int32> a = 1;", {"a.value": "Breaking"}),
     ("optional .google.protobuf.Duration a = 1;", "optional .google.protobuf.Timestamp a = 1;", {"a": "Breaking"}),
-    ("message Euros {} optional Euros a = 1;", "message Cents {} optional Cents a = 1;", {"a": "Unknown"}),
+    ("message Euros {} optional Euros a = 1;", "message Euros {} message C {} optional C a = 1;", {"a": "Unknown"}),
     (LINES % "float", LINES % "double", {"a.n": "Breaking"}),
     (STATE % "SENT = 1;", STATE % "LOST = 1; SENT = 2;", {"a": "Breaking"}),
     (STATE % "SENT = 1;", STATE % "SHIPPED = 1;", {"a": "Note"}),
+    (STATE % "SENT = 1;", "enum E { NEW = 0; E_SENT = 1; } optional E a = 1;", {"a": "Note"}),
+    (STATE % "SENT = 1;", "enum E { NONE = 0; E_NEW = 1; E_SENT = 2; } optional E a = 1;", {"a": "Breaking"}),
+    (STATE % "", "enum OrderState { ORDER_STATE_NEW = 0; } optional OrderState a = 1;", {"a": "Note"}),
+    (STATE % "", "enum Color { RED = 0; } optional Color a = 1;", {"a": "Unknown"}),
+    (LINES % "float", (LINES % "float").replace("L", "Line"), {"a": "Note", "a.l": "Note"}),
+    (
+        LINES % "float",
+        "message K { optional float m = 1; } repeated K a = 1;",
+        {"a": "Unknown", "a.n": "Note", "a.l": "Note"},
+    ),
 ]
 
 
@@ -197,7 +207,7 @@ def changed(side: int, case: int) -> ProtobufSchema:
 def test_a_change_gets_its_verdict_and_a_breaking_example_is_not_read(case: int) -> None:
     writer, reader = changed(0, case), changed(1, case)
     found = reader.compare(writer)
-    assert {each.field.removeprefix(f"M{case}."): each.verdict for each in found} == CHANGES[case][2]
+    assert {each.field.removeprefix(f"M{case}."): each.verdict for each in reversed(found)} == CHANGES[case][2]
     for example in (each.example for each in found if each.example):
         payload = json_format.Parse(example, GetMessageClass(writer.message)()).SerializeToString()
         for function in (reader.make_reader(writer), reader.make_converter(writer)):
@@ -207,8 +217,64 @@ def test_a_change_gets_its_verdict_and_a_breaking_example_is_not_read(case: int)
 
 def test_a_value_that_a_breaking_change_doesnt_affect_is_converted_with_its_unknown_fields() -> None:
     assert changed(1, 4).make_converter(changed(0, 4))(b"\x08\x05\x78\x01") == b"\x08\x05\x78\x01"
-    with pytest.raises(MisfitError, match="read as M0, and written as M4"):
-        changed(1, 0).make_reader(changed(0, 4))(b"\x08\x05")
+
+
+def make_schema(body: str, package: str = "shop", message: str | None = None) -> ProtobufSchema:
+    return ProtobufSchema(SchemaText("Protobuf", f'syntax = "proto2"; package {package}; {body}', message=message))
+
+
+SALE = "message Order { optional int64 id = 1; optional Money total = 2; } message Money { optional int64 cents = 1; }"
+
+
+@pytest.mark.parametrize(
+    ("body", "package", "verdicts"),
+    [
+        (SALE, "shop.v2", {"Note"}),
+        (SALE.replace("Order", "Sale").replace("Money", "Amount"), "shop", {"Note"}),
+        (SALE.replace("Order", "Sale").replace("total", "sum"), "shop", {"Unknown", "Note"}),
+        (SALE.replace("Order", "Sale").replace("int64 cents", "bool cents"), "shop.v2", {"Breaking", "Note"}),
+    ],
+)
+def test_a_renamed_message_is_compared_by_its_fields_and_its_records_are_read(body, package, verdicts) -> None:
+    old, new = make_schema(SALE), make_schema(body, package)
+    assert {found.verdict for found in new.compare(old)} == verdicts
+    assert new.make_reader(old)(b"\x08\x05") == {"id": 5}
+
+
+@pytest.mark.parametrize(
+    "body", ["message Refund { optional int64 id = 1; }" + SALE, "message Item { optional int64 count = 1; }"]
+)
+def test_another_message_in_the_first_place_is_no_rename(body: str) -> None:
+    old, new = make_schema(SALE), make_schema(body)
+    assert new.compare(old)[0].verdict == "Breaking"
+    with pytest.raises(MisfitError, match=r"written as shop\.Order, which is another message"):
+        new.make_reader(old)(b"\x08\x05")
+
+
+def test_extensions_are_compared_as_fields_are() -> None:
+    body = (
+        "message Order { extensions 100 to 199; } message Gift { optional int64 n = 1; }"
+        "extend Order { optional int32 discount = 100; optional Gift gift = 101; }"
+    )
+    old = make_schema(body, message="shop.Order")
+    new = make_schema(body.replace("int32", "sint32").replace("int64", "bool"), message="shop.Order")
+    found = new.compare(old)
+    assert [(one.field, one.verdict) for one in found] == [
+        ("Order.[shop.discount]", "Breaking"),
+        ("Order.[shop.gift].n", "Breaking"),
+    ]
+    for one in found:
+        payload = json_format.Parse(one.example, GetMessageClass(old.message)()).SerializeToString()
+        with pytest.raises(MisfitError):
+            new.make_converter(old)(payload)
+    assert old.compare(old) == []
+
+
+def test_the_files_of_googles_apis_are_built_in() -> None:
+    imports = 'import "google/api/field_behavior.proto"; import "google/rpc/status.proto";'
+    fields = "optional google.rpc.Status status = 1 [(google.api.field_behavior) = REQUIRED];"
+    schema = make_schema(f"{imports} message Order {{ {fields} }}")
+    assert schema.make_reader(schema)(b"\x0a\x02\x08\x05")["status"]["code"] == 5
 
 
 def test_without_a_named_message_all_of_the_definition_are_compared() -> None:

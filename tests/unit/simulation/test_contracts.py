@@ -1,11 +1,16 @@
 """Contracts of topics: what histories have found, and defects that the checks have to find."""
 
+from datetime import timedelta
+
 import pytest
 
+from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.erasure import observation
 from sluice.engine.topic import delivery as sampling
 from sluice.engine.topic import log_tally
+from sluice.engine.topic import schemas as schema_step
+from sluice.kafka.registry_pace import RegistryPace
 from sluice.kafka.schema_registry import RegistryClient
 from sluice.plan.replay.planning import delivery
 from sluice.plan.schema import compatibility
@@ -13,6 +18,9 @@ from sluice.plan.topic.partitioners import DeliveryVerdict
 from sluice.schema.versions import VersionFinder
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
+from tests.simulation.subjects.cluster import CLUSTER_REF
+from tests.simulation.subjects.contracts.model import TEXTS
+from tests.simulation.subjects.contracts.registries import register
 from tests.simulation.subjects.contracts.schemas import ORDERS
 
 _REGISTERS = 6
@@ -38,6 +46,27 @@ def test_a_replay_that_was_planned_after_a_revert_outlasts_the_loss_of_the_ledge
         [replay] = simulation.conversions.replays
         assert replay.has_lost_ledger
         assert simulation.get_status(replay.key)["phase"] == "Completed"
+
+
+def test_many_topics_share_a_registry_with_a_limit_and_their_conditions_stay():
+    with story("contracts", _REGISTERS) as simulation:
+        registry, keys = simulation.registries.here, [Key("Topic", "shop", f"t{number}") for number in range(70)]
+        schema = {"format": "Avro", "framing": "Confluent", "registry": "Follow", "subject": "shared"}
+        register(registry, "shared", TEXTS["first"])
+        registry.limit, registry.retry_after = 20, 1
+        for key in keys:
+            simulation.apply(*key, {"clusterRef": CLUSTER_REF, "partitions": 1, "schema": schema})
+        simulation.wait(60)
+        register(registry, "shared", TEXTS["noted"])
+        simulation.wait(240)
+        assert [simulation.get_status(key)["schema"]["version"] for key in keys] == [2] * len(keys)
+        assert not all(is_answered for _, is_answered in registry.arrivals)
+        assert not [notice for notice in simulation.notices if notice.reason == "RegistryUnreachable"]
+
+
+def _exhaust_limit(simulation):
+    simulation.registries.cut_off(which="here", retry_after=1, then=0)
+    simulation.faults.wait(time="70s")
 
 
 def _replay_across_reordered_symbols(kind):
@@ -95,6 +124,8 @@ _DEFECTS = {
     ),
     "nothing incompatible is registered": (compatibility, "_list_differences", lambda *_: [], _change_to("rescaled")),
     "Sluice deletes no subject": (RegistryClient, "read_subject", _read_after_deleting, _change_to("noted")),
+    "Sluice waits after status 429": (RegistryPace, "_pause", lambda *_: None, _exhaust_limit),
+    "conditions stay as they are": (schema_step, "_PATIENCE", timedelta(0), _exhaust_limit),
     "a condition claims no more": (log_tally, "_keep_committed", _keep_aborted, _sample("aborted", "declared")),
     "a writer that doesn't fit is told": (sampling, "assess_writers", lambda *_: _KEPT, _sample("Plain", "declared")),
     "a misplaced key is told": (sampling, "assess_keys", lambda *_: _KEPT, _sample("Idempotent", "CRC32")),

@@ -223,7 +223,7 @@ spec:
                       With `registry: Follow` it may be left out; the subject''s latest version is then the current one.'
                   imports:
                     additionalProperties:
-                      maxLength: 100000
+                      maxLength: 1000000
                       minLength: 1
                       type: string
                     maxProperties: 100
@@ -275,12 +275,13 @@ spec:
                           type: string
                         imports:
                           additionalProperties:
-                            maxLength: 100000
+                            maxLength: 1000000
                             minLength: 1
                             type: string
                           maxProperties: 100
                           type: object
-                          description: The files that this version refers to, by name.
+                          description: The files that this version refers to, by name. Protovalidate's files may be left out
+                            if `schema.imports` has them.
                         message:
                           maxLength: 500
                           minLength: 1
@@ -346,8 +347,8 @@ spec:
                     minLength: 1
                     type: string
                     description: Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to
-                      the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected shows
-                      a hash for this field too.
+                      the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected,
+                      or that uses a Protobuf number again, shows a hash for this field too.
                   checkFormats:
                     description: 'JSON Schema: whether the keyword `format`, such as `date-time`, is checked. Confluent''s
                       serializers don''t check it.'
@@ -542,6 +543,10 @@ spec:
                   hash:
                     type: string
                     description: Hash of the definition and its imports.
+                  structureHash:
+                    type: string
+                    description: 'Without a registry: hash of the definition and its imports without their comments and documentation,
+                      which may change while the id stays.'
                   subject:
                     type: string
                     description: Subject in the cluster's registry.
@@ -570,6 +575,10 @@ spec:
                         hash:
                           type: string
                           description: Hash of the definition and its imports.
+                        structureHash:
+                          type: string
+                          description: 'Without a registry: hash of the definition and its imports without their comments
+                            and documentation, which may change while the id stays.'
                       type: object
                     type: array
                   accepted:
@@ -582,12 +591,13 @@ spec:
                         type: string
                       imports:
                         additionalProperties:
-                          maxLength: 100000
+                          maxLength: 1000000
                           minLength: 1
                           type: string
                         maxProperties: 100
                         type: object
-                        description: The files that this version refers to, by name.
+                        description: The files that this version refers to, by name. Protovalidate's files may be left out
+                          if `schema.imports` has them.
                       message:
                         maxLength: 500
                         minLength: 1

@@ -9,6 +9,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakValueDictionary
 
 from pydantic import ValidationError
 
@@ -16,11 +17,13 @@ from sluice.api.choices import Framing
 from sluice.api.objects import Body, Cluster, Key, key_of
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
-from sluice.api.schema import SchemaStatus, TopicSchema
+from sluice.api.schema import MAX_SCHEMA, SchemaStatus, TopicSchema
 from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.kafka.registry_pace import RegistryPace
 from sluice.kafka.schema_registry import (
     RegisteredVersion,
     RegistryAccess,
+    RegistryBusyError,
     RegistryClient,
     RegistryDownError,
     RegistryError,
@@ -49,6 +52,7 @@ _FORGET: Final = timedelta(hours=1)
 class _KnownRegistry:
     access: RegistryAccess
     since: datetime
+    pace: RegistryPace
     subjects: dict[str, SubjectMemory] = field(default_factory=dict)
     outage: tuple[datetime, str] | None = None
 
@@ -56,8 +60,14 @@ class _KnownRegistry:
 class RegistryConnection:
     """Open connections to a cluster's registry."""
 
-    def __init__(self, cluster: Cluster, send: Send, subjects: dict[str, SubjectMemory]) -> None:
-        self._cluster, self._send, self._subjects = cluster, send, subjects
+    def __init__(self, cluster: Cluster, send: Send, known: _KnownRegistry) -> None:
+        self._cluster, self._send, self._subjects = cluster, send, known.subjects
+        self._pace, self._earlier_waits = known.pace, known.pace.waits
+
+    @property
+    def has_waited(self) -> bool:
+        """Whether a request to the registry has had to wait for its turn since these connections were opened."""
+        return self._pace.waits > self._earlier_waits
 
     def make_client(self, namespace: str) -> RegistryClient:
         """A client that raises a UserError for subjects outside of the namespace's prefixes."""
@@ -81,8 +91,8 @@ def explain_registry_error(cluster: Cluster, error: RegistryError) -> UserError 
 async def find_current_version(
     client: RegistryClient, subject: str, spec: TopicSchema
 ) -> tuple[SchemaVersion | None, list[RegisteredVersion]]:
-    """The version that a Topic's spec means, if the subject has it, and all versions with the Topic's options."""
-    versions = [replace(one, version=apply_options(one.version, spec)) for one in await client.read_subject(subject)]
+    """The version that a Topic's spec means, if the subject has it, and all versions as the registry has them."""
+    versions = await client.read_subject(subject)
     if spec.definition is not None:
         found = await client.find_version(subject, make_text(spec))
         return found and replace(found, text=make_text(spec)), versions
@@ -90,7 +100,11 @@ async def find_current_version(
     if latest is not None and latest.text.format != spec.format:
         why = f"the latest version of subject {subject} has format {latest.text.format}: correct spec.schema.format"
         raise UserError(Reason.SCHEMA_INVALID, why)
-    return latest and replace(latest, text=replace(latest.text, message=spec.message)), versions
+    if latest is None:
+        return None, versions
+    if len(latest.text.definition) > MAX_SCHEMA:
+        raise RegistryRefusedError(f"has a latest version of {subject} beyond Sluice's {MAX_SCHEMA:,} characters")
+    return replace(latest, text=replace(latest.text, message=spec.message, checks_formats=spec.check_formats)), versions
 
 
 class TopicSchemas:
@@ -102,26 +116,35 @@ class TopicSchemas:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._known: dict[Key, _KnownRegistry] = context.index.make_cluster_cache()
+        self._paces: WeakValueDictionary[str, RegistryPace] = WeakValueDictionary()
+        """By URL, since several clusters may use one registry."""
         self.connect: Callable[[RegistryAccess], AbstractAsyncContextManager[Send]] = connect_by_http
 
     @asynccontextmanager
     async def open_registry(self, cluster: Cluster) -> AsyncIterator[RegistryConnection]:
         """Connect to the cluster's registry for the time of the block."""
         context, access = self._context, await self._read_access(cluster)
+        pace = self._paces.setdefault(access.url.rstrip("/"), RegistryPace())
         for key in [key for key, one in self._known.items() if context.clock() >= one.since + _FORGET]:
             del self._known[key]
         if cluster.key not in self._known or self._known[cluster.key].access != access:
-            self._known[cluster.key] = _KnownRegistry(access, context.clock())
+            self._known[cluster.key] = _KnownRegistry(access, context.clock(), pace)
         known = self._known[cluster.key]
 
         async def send(method: str, path: str, body: Any) -> tuple[int, Any]:
             if known.outage is not None and context.clock() < known.outage[0]:
                 raise RegistryDownError(known.outage[1])
+            return await pace.send(send_now, method, path, body)
+
+        async def send_now(method: str, path: str, body: Any) -> tuple[int, Any]:
             if method != "GET":
                 context.fence()
                 note_change(f"schema registry {method}")
             try:
                 status, answer = await transport(method, path, body)
+            except RegistryBusyError:
+                context.metrics.registry_requests.labels(method, "429").inc()
+                raise
             except RegistryDownError as error:
                 if method == "GET":  # others can be slow because of one Topic's schema
                     known.outage = context.clock() + _PAUSE, str(error)
@@ -132,7 +155,7 @@ class TopicSchemas:
 
         try:
             async with self.connect(access) as transport:
-                yield RegistryConnection(cluster, send, known.subjects)
+                yield RegistryConnection(cluster, send, known)
         except RegistryError as error:
             raise explain_registry_error(cluster, error) from error
 
@@ -151,12 +174,13 @@ class TopicSchemas:
             if current is None:
                 why = f"subject {subject} doesn't have the schema of {key_of(topic)}: see its condition SchemaReady"
                 raise WaitingError(Reason.SCHEMA_NOT_REGISTERED, why)
+            earlier = await asyncio.to_thread(lambda: [apply_options(one.version, spec) for one in versions])
             schema = replace(
                 schema,
                 definition=current.text.definition,
                 imports=current.text.imports,
                 schema_id=current.id,
-                versions=tuple({v.id: v for v in (*(one.version for one in versions), current)}.values()),
+                versions=tuple({v.id: v for v in (*earlier, current)}.values()),
                 key_versions=tuple(one.version for one in keys),
                 registry=cluster.spec.schema_registry.url.rstrip("/") if cluster.spec.schema_registry else None,
             )

@@ -6,10 +6,11 @@ import asyncio
 import math
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.base import ConditionType
+from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.schema import Against, RegistryUse, SchemaStatus, TopicSchema, VersionStatus
@@ -20,12 +21,18 @@ from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.schemas import RegistryConnection, explain_registry_error, find_current_version
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
 from sluice.engine.topic.scan import TopicScan
-from sluice.kafka.schema_registry import RegisteredVersion, RegistryClient, RegistryError
+from sluice.kafka.schema_registry import RegisteredVersion, RegistryBusyError, RegistryClient, RegistryError
 from sluice.plan.problem import Problem
 from sluice.plan.read_only import describe_pending_changes, is_read_only
 from sluice.plan.schema import compatibility
 from sluice.plan.schema.compatibility import SchemaVerdict, hash_text, name_version
-from sluice.plan.schema.subjects import choose_level, explain_lost_subject, find_registering_topics, is_tighter
+from sluice.plan.schema.subjects import (
+    apply_options,
+    choose_level,
+    explain_lost_subject,
+    find_registering_topics,
+    is_tighter,
+)
 from sluice.plan.text import join_some
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.verification import find_ids_since_change
@@ -33,8 +40,26 @@ from sluice.schema.texts import SchemaText, SchemaVersion, make_text
 
 REGISTRY_SECONDS: Final = 30.0
 """Time for which a slow registry may delay a batch of Topics."""
+ROUTINE_SECONDS: Final = 5.0
+"""Time in which a batch begins to look at the subjects of unchanged Topics. The others come first in the next batch."""
+_PATIENCE: Final = timedelta(minutes=5)
+"""Time for which a Topic keeps its conditions while the registry is too busy to answer."""
+_WAITS_FOR_TURN: Final = "requests to the schema registry are paced, and this Topic waits for its turn"
 _READY: Final = ConditionType.SCHEMA_READY
 _UNDECIDED: Final = (Reason.REGISTRY_UNREACHABLE, Reason.PROGRESSING)
+
+
+@dataclass
+class _RegistryBatch:
+    """The registry as one batch of Topics uses it. Times are the event loop's.
+
+    ``owners``: the Topic that registers in each subject.
+    """
+
+    registry: RegistryConnection | WaitingError | None
+    owners: dict[str, Key]
+    end: float
+    routine_end: float | None = None
 
 
 class SchemaCheck(ReportingStep[Topic, TopicScan]):
@@ -45,6 +70,8 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
 
     def __init__(self) -> None:
         self._verdicts: dict[Key, tuple[tuple[str, int], SchemaVerdict]] = {}
+        self._answered_at: dict[Key, float] = {}
+        self._delayed_since: dict[Key, datetime] = {}
 
     def wants(self, topic: Topic, /) -> bool:
         """Whether the Topic has a schema, or had one."""
@@ -52,7 +79,8 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
 
     async def leave(self, key: Key, topic: Topic | None, why: DepartureReason, /) -> None:
         """Forget the Topic. Its subject stays."""
-        self._verdicts.pop(key, None)
+        for remembered in (self._verdicts, self._answered_at, self._delayed_since):
+            remembered.pop(key, None)
 
     async def run(self, scan: TopicScan, /) -> Reports:
         """Check each schema. The Topics that use the registry share its connections."""
@@ -67,18 +95,12 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
                     registry = await stack.enter_async_context(scan.context.schemas.open_registry(scan.cluster))
                 except WaitingError as error:
                     registry = error
-            end = asyncio.get_running_loop().time() + REGISTRY_SECONDS
-            reports = await call_each(scan.resources, lambda topic: self._check(scan, topic, registry, owners, end))
-        return dict(zip((topic.key for topic in scan.resources), reports, strict=True))
+            batch = _RegistryBatch(registry, owners, asyncio.get_running_loop().time() + REGISTRY_SECONDS)
+            topics = sorted(scan.resources, key=lambda t: (_is_routine(t), self._answered_at.get(t.key, -math.inf)))
+            reports = await call_each(topics, lambda topic: self._check(scan, topic, batch))
+        return dict(zip((topic.key for topic in topics), reports, strict=True))
 
-    async def _check(
-        self,
-        scan: TopicScan,
-        topic: Topic,
-        registry: RegistryConnection | WaitingError | None,
-        owners: dict[str, Key],
-        end: float,
-    ) -> StepReport:
+    async def _check(self, scan: TopicScan, topic: Topic, batch: _RegistryBatch) -> StepReport:
         if (spec := topic.spec.schema_) is None:
             return _report(scan, topic, None)
         version = topic.uid, topic.generation
@@ -89,22 +111,54 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
         try:
             verdict.unless_gone = [] if _is_accepted(topic, spec) else verdict.unless_gone
             _require_acceptance(scan, topic, verdict)
-            if spec.registry is None or registry is None:
+            if spec.registry is None or batch.registry is None:
                 status = compatibility.describe_declared(spec) if compatibility.is_enforced(spec) else None
                 return replace(_report(scan, topic, status, verdict.warnings), again=math.inf)
-            if isinstance(registry, WaitingError):
-                raise registry
-            async with asyncio.timeout_at(end):
-                return await _sync_subject(scan, topic, spec, registry.make_client(topic.namespace), owners)
-        except TimeoutError:
-            slow = RegistryError(f"wasn't read within {REGISTRY_SECONDS:g} s; Sluice continues in a minute")
-            return _report_problem(scan, topic, spec, explain_registry_error(scan.cluster, slow))
+            if isinstance(batch.registry, WaitingError):
+                raise batch.registry
+            return await self._sync_in_turn(scan, topic, spec, batch.registry, batch)
         except ChangedError:
             raise
         except RegistryError as error:
             return _report_problem(scan, topic, spec, explain_registry_error(scan.cluster, error))
         except (UserError, WaitingError) as error:
             return _report_problem(scan, topic, spec, error)
+
+    async def _sync_in_turn(
+        self, scan: TopicScan, topic: Topic, spec: TopicSchema, registry: RegistryConnection, batch: _RegistryBatch
+    ) -> StepReport:
+        """Sync the Topic's subject, or put that off while requests to the registry have to wait."""
+        now = asyncio.get_running_loop().time()
+        if _is_routine(topic):
+            batch.routine_end = batch.routine_end or now + ROUTINE_SECONDS
+            if now > batch.routine_end and registry.has_waited:
+                return _report_delay(scan, topic, spec)
+        delayed_since = self._delayed_since.pop(topic.key, scan.context.clock())
+        last_answer, self._answered_at[topic.key] = self._answered_at.get(topic.key, -math.inf), now
+        try:
+            async with asyncio.timeout_at(batch.end):
+                return await _sync_subject(scan, topic, spec, registry.make_client(topic.namespace), batch.owners)
+        except RegistryBusyError as busy:
+            error: RegistryError = busy
+        except TimeoutError:
+            error = RegistryError(f"wasn't read within {REGISTRY_SECONDS:g} s; Sluice continues in a minute")
+            if not registry.has_waited:
+                raise error from None
+        self._answered_at[topic.key], self._delayed_since[topic.key] = last_answer, delayed_since
+        if scan.context.clock() - delayed_since >= _PATIENCE:
+            raise error
+        return _report_delay(scan, topic, spec)
+
+
+def _find_present_condition(topic: Topic) -> Condition | None:
+    """``SchemaReady``, if it is about the Topic's present spec."""
+    conditions = topic.status.conditions
+    return next((one for one in conditions if one.type == _READY and one.observed_generation == topic.generation), None)
+
+
+def _is_routine(topic: Topic) -> bool:
+    """Whether the Topic's present spec has its answer, so that a look at its subject can wait."""
+    return (present := _find_present_condition(topic)) is not None and present.status != "Unknown"
 
 
 def _is_accepted(topic: Topic, spec: TopicSchema) -> bool:
@@ -141,6 +195,14 @@ async def _sync_subject(
         lack = "no version" if spec.definition is None else "no version with this definition and these imports"
         remedy = "register it, correct schema.subject, or set schema.registry: Register"
         raise WaitingError(Reason.SCHEMA_NOT_REGISTERED, f"subject {subject} has {lack}: {remedy}")
+    follows_latest = spec.definition is None
+    if (
+        current
+        and follows_latest
+        and (error := await asyncio.to_thread(compatibility.find_compile_error, current.text))
+    ):
+        why = f"{name_version(current)} of subject {subject} can't be compiled, so replays can't use it: {error}"
+        return _report_failing(scan, topic, stored, Reason.SCHEMA_INVALID, f"{why}. Register a corrected version")
     text, notes = current.text if current else make_text(spec), []
     if current is None:
         permit(subject)
@@ -190,11 +252,13 @@ def _compare_with_subject(
     versions: Sequence[RegisteredVersion],
 ) -> SchemaVerdict:
     """Compare with the Topic's former version, and a text that the subject lacks also with the subject's latest."""
+    versions = [replace(one, version=apply_options(one.version, spec)) for one in versions]
     live = [one.version for one in versions if not one.is_deleted]
+    deleted = [one.version for one in versions if one.is_deleted]
     latest = [one.version for one in versions if stored and one.version.id == stored.id][-1:]
     # The records of a soft-deleted version stay in the log.
     others = [one.version for one in versions] if spec.against is Against.RETAINED else live
-    return compatibility.compare_versions(spec, text, latest if found else [*live[-1:], *latest], others)
+    return compatibility.compare_versions(spec, text, latest if found else [*live[-1:], *latest], others, deleted)
 
 
 def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: Sequence[str] = ()) -> StepReport:
@@ -215,6 +279,23 @@ def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: S
     if status.subject and status.guid is None:
         message += ". The registry gives no GUIDs, so records with a GUID in a header count as invalid"
     return StepReport({"schema_": status}, [make_condition(_READY, True, Reason.SCHEMA_ACCEPTED, message)])
+
+
+def _report_delay(scan: TopicScan, topic: Topic, spec: TopicSchema) -> StepReport:
+    """Keep the Topic's conditions as they are. If its spec has changed since, they say that it waits."""
+    present = _find_present_condition(topic)
+    if present is None or present.message == _WAITS_FOR_TURN:
+        if not _is_accepted(topic, spec) and spec.definition is not None:
+            scan.schema_problems[topic.key] = Problem(Reason.PROGRESSING, _WAITS_FOR_TURN, waiting=True)
+        waiting = make_condition(_READY, None, Reason.PROGRESSING, _WAITS_FOR_TURN)
+        return StepReport({"schema_": topic.status.schema_}, [waiting], again=ROUTINE_SECONDS)
+    conditions = {one.type: one for one in topic.status.conditions}
+    if (ready := conditions.get(ConditionType.READY)) and ready.status == "False" and ready.reason == present.reason:
+        is_waiting = ConditionType.RECONCILING in conditions
+        scan.schema_problems[topic.key] = Problem(Reason(ready.reason), ready.message, waiting=is_waiting)
+    if present.reason == Reason.PROGRESSING:
+        scan.passes_wanted.add(topic.key)
+    return StepReport({"schema_": topic.status.schema_}, [present])
 
 
 def _report_problem(scan: TopicScan, topic: Topic, spec: TopicSchema, error: UserError | WaitingError) -> StepReport:

@@ -9,7 +9,7 @@ import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import Final
+from typing import TYPE_CHECKING, Final, cast
 
 from sluice.api.base import ConditionType
 from sluice.api.choices import Framing, SchemaFormat
@@ -21,7 +21,11 @@ from sluice.plan.problem import Problem
 from sluice.plan.text import join_some
 from sluice.schema.compiled import ChangeVerdict, SchemaDifference
 from sluice.schema.schema import compile_schema, find_schema_error
+from sluice.schema.source_texts import defines_only_options, hash_without_documentation, remove_json_comments
 from sluice.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
+
+if TYPE_CHECKING:
+    from sluice.schema.protobuf import ProtobufSchema
 
 _SHOWN: Final = 3
 """Differences that a message names."""
@@ -71,11 +75,18 @@ def hash_text(text: SchemaText) -> str:
 
     def normalize(source: str) -> object:
         try:
-            return json.loads(source)
+            return json.loads(remove_json_comments(source) if text.format == SchemaFormat.AVRO else source)
         except (ValueError, RecursionError):
             return source.split()
 
     return content_hash([text.format, normalize(text.definition), {name: normalize(s) for name, s in text.imports}])
+
+
+def _hash_structure(text: SchemaText) -> str:
+    """A hash that stays the same when only comments, documentation or Protovalidate's files change."""
+    files = {"": text.definition} | {name: file for name, file in text.imports if not defines_only_options(name)}
+    hashes = {name: hash_without_documentation(text.format, file) for name, file in files.items()}
+    return content_hash([text.format, hashes])
 
 
 def name_version(version: SchemaVersion | VersionStatus) -> str:
@@ -112,7 +123,7 @@ def check_schema_change(
             accepted = accepted.model_copy(update={"hash": None})
         if accepted.hash != hash_text(current):
             verdict = compare_versions(new, current, [*earlier[-1:], *filter(None, [former])], earlier[:-1])
-            if former is not None and former.id is None and new.format is SchemaFormat.AVRO and not new.versioned:
+            if former is not None and _may_misread(new, former):
                 risk = "records of the former definition will be decoded with the new one, and may be misread"
                 if not is_enforced(new) or new.framing is Framing.CONFLUENT:
                     verdict.warnings.append(risk)
@@ -132,6 +143,16 @@ def check_schema_change(
         )
     verdict.warnings += filter(None, [warn_of_misreading(new)])
     return verdict
+
+
+def _may_misread(spec: TopicSchema, former: SchemaVersion) -> bool:
+    """Whether Avro records of the former definition name no version, and have other bytes than the new one expects."""
+    if former.id is not None or spec.format is not SchemaFormat.AVRO or spec.versioned:
+        return False
+    from sluice.schema.avro_layout import has_same_layout
+
+    new, needs_forward = make_text(spec), spec.compatibility in (Compatibility.FORWARD, Compatibility.FULL)
+    return not has_same_layout(new, former.text) or (needs_forward and not has_same_layout(former.text, new))
 
 
 def _find_accepted(
@@ -154,7 +175,13 @@ def _find_accepted(
 def describe_declared(spec: TopicSchema) -> SchemaStatus:
     """The status of an accepted schema that has its definition, and any versions, in the Topic itself."""
     versions = [
-        VersionStatus(version=version.number, id=version.id, guid=version.guid, hash=hash_text(version.text))
+        VersionStatus(
+            version=version.number,
+            id=version.id,
+            guid=version.guid,
+            hash=hash_text(version.text),
+            structure_hash=_hash_structure(version.text),
+        )
         for version in list_declared_versions(spec)
     ]
     named = spec.versioned and spec.framing is Framing.CONFLUENT
@@ -173,9 +200,7 @@ def _find_invalid_text(spec: TopicSchema) -> str | None:
         return f"spec.schema.definition has a default that doesn't fit its field: {error}"
     names: set[int | str] = set()
     for place, version in enumerate(list_declared_versions(spec)):
-        try:
-            compile_schema(version.text)
-        except ValueError as invalid:
+        if (invalid := find_compile_error(version.text)) is not None:
             return f"spec.schema.versions[{place}] isn't a valid schema: {invalid}"
         for name in {version.id, version.guid} - {None}:
             if name in names:
@@ -187,16 +212,26 @@ def _find_invalid_text(spec: TopicSchema) -> str | None:
     return None
 
 
+@lru_cache(1024)
+def find_compile_error(text: SchemaText) -> str | None:
+    """The reason that a version can't be compiled, or None."""
+    try:
+        compile_schema(text)
+    except ValueError as error:
+        return str(error)
+    return None
+
+
 def find_lost_versions(spec: TopicSchema, accepted: SchemaStatus) -> Problem | None:
     """The refusal of a spec that drops an accepted id or GUID, or gives it to another definition."""
     if spec.registry is not None or (spec.schema_id is None and spec.schema_guid is None):
         return None
-    now = {name: hash_text(v.text) for v in list_declared_versions(spec) for name in (v.id, v.guid)}
+    now = {name: v.text for v in list_declared_versions(spec) for name in (v.id, v.guid)}
     lost = {
-        name: (version, now.get(name))
+        name: (version, hash_text(now[name]) if name in now else None)
         for version in accepted.versions
         for name in (version.id, version.guid)
-        if name is not None and (name not in now or version.hash not in (None, now[name]))
+        if name is not None and (name not in now or not _is_same_version(version, now[name]))
     }
     consent = content_hash([[name, version.hash, found] for name, (version, found) in lost.items()])
     if not lost or spec.allow_unproven == consent:
@@ -215,10 +250,21 @@ def find_lost_versions(spec: TopicSchema, accepted: SchemaStatus) -> Problem | N
     )
 
 
+def _is_same_version(accepted: VersionStatus, text: SchemaText) -> bool:
+    return accepted.hash in (None, hash_text(text)) or accepted.structure_hash == _hash_structure(text)
+
+
 def compare_versions(
-    spec: TopicSchema, new: SchemaText, latest: Sequence[SchemaVersion], older: Sequence[SchemaVersion]
+    spec: TopicSchema,
+    new: SchemaText,
+    latest: Sequence[SchemaVersion],
+    older: Sequence[SchemaVersion],
+    deleted: Sequence[SchemaVersion] = (),
 ) -> SchemaVerdict:
-    """Compare a new version with ``latest``, and by ``spec.against`` with ``older``, in the directions of the spec."""
+    """Compare a new version with ``latest``, and by ``spec.against`` with ``older``, in the directions of the spec.
+
+    Protobuf's numbers are compared with those of all versions, also of the ``deleted`` ones, whose records may stay.
+    """
     verdict = SchemaVerdict(guids=frozenset(version.guid for version in (*latest, *older)) | {spec.schema_guid})
     if spec.compatibility is Compatibility.NONE:
         return verdict
@@ -232,10 +278,40 @@ def compare_versions(
                 verdict.unless_gone.append((version, problem))
             else:
                 verdict.refusals.append(problem)
+    verdict.refusals += _refuse_reused_numbers(spec, new, latest, [*older, *deleted])
     # One refusal is enough to act on, and no consent helps against a breaking change.
     verdict.refusals = sorted(verdict.refusals, key=lambda problem: problem.reason is Reason.SCHEMA_UNPROVEN)[:1]
     verdict.warnings = list(dict.fromkeys(verdict.warnings))[:_SHOWN]
     return verdict
+
+
+def _refuse_reused_numbers(
+    spec: TopicSchema, new: SchemaText, latest: Sequence[SchemaVersion], older: Sequence[SchemaVersion]
+) -> Iterator[Problem]:
+    if new.format != SchemaFormat.PROTOBUF or spec.allow_unproven == hash_text(new):
+        return
+    from sluice.schema.protobuf_numbers import find_reused_numbers
+
+    numbered = {version.number: version for version in (*older, *latest) if version.number is not None}
+    for last in (version for version in dict.fromkeys(latest) if version.text != new):
+        history = [last, *(numbered[n] for n in sorted(numbered, reverse=True) if n < (last.number or 0))]
+        earlier = [(name_version(one), schema) for one in history if (schema := _compile_protobuf(one.text))]
+        if (own := _compile_protobuf(new)) and (reused := find_reused_numbers(own, earlier)):
+            more = f"; and {len(reused) - _SHOWN} more" if len(reused) > _SHOWN else ""
+            yield Problem(
+                Reason.SCHEMA_INCOMPATIBLE,
+                f"in the new schema, {'; '.join(reused[:_SHOWN])}{more}. Old records would be misread if a number got"
+                " another meaning: keep each removed number reserved, and take unused numbers for what you add. If no"
+                f" record has such a number with another meaning, set schema.allowUnproven: {hash_text(new)!r}",
+            )
+
+
+def _compile_protobuf(text: SchemaText) -> ProtobufSchema | None:
+    """None for an invalid version or one of another format, which the comparison of two versions reports."""
+    try:
+        return cast("ProtobufSchema", compile_schema(text)) if text.format == SchemaFormat.PROTOBUF else None
+    except ValueError:
+        return None
 
 
 def _compare_pair(spec: TopicSchema, new: SchemaText, old: SchemaVersion, notes: list[str]) -> Iterator[Problem]:

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
 from sluice.api.choices import SchemaFormat
 from sluice.api.objects import Body, Cluster, Key, key_of
@@ -15,12 +15,8 @@ from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.schema.compatibility import hash_text, name_version
 from sluice.plan.tenant.prefixes import Tenancy, TenantLimits
 from sluice.plan.tenant.used_names import NameKind, UsedName
+from sluice.schema.source_texts import list_protobuf_imports, remove_json_comments
 from sluice.schema.texts import SchemaText, SchemaVersion, make_text
-
-_PROTOBUF_IMPORT: Final = re.compile(
-    r"""//[^\n]*|/\*.*?(?:\*/|$)|\bimport\s*+(?:public|weak)?\s*+["']([^"']+)["']|"(?:[^"\\\n]|\\.)*+"?""", re.S
-)
-"""An import's path; comments and other strings are matched to skip them."""
 
 
 def list_direct_imports(text: SchemaText) -> list[str]:
@@ -29,10 +25,13 @@ def list_direct_imports(text: SchemaText) -> list[str]:
     if not imports:
         return []
     if text.format == SchemaFormat.PROTOBUF:
-        names: Iterable[str] = _PROTOBUF_IMPORT.findall(text.definition)
+        from sluice.schema.protobuf_files import decode_file  # here, since few topics need Protobuf's library
+
+        file = decode_file(text.definition)
+        names: Iterable[str] = file.dependency if file else list_protobuf_imports(text.definition)
     else:
         try:
-            parsed = json.loads(text.definition)
+            parsed = json.loads(remove_json_comments(text.definition))
             names = list(_list_types(parsed, "") if text.format == SchemaFormat.AVRO else _list_files(parsed, imports))
         except (ValueError, RecursionError):
             return []  # the registry says what is wrong
@@ -61,9 +60,15 @@ def _list_files(part: Any, names: Iterable[str]) -> Iterator[str]:
 
 
 def apply_options(version: SchemaVersion, spec: TopicSchema) -> SchemaVersion:
-    """A registry's version with the Topic's options. One that lacks the Topic's message is read by its first."""
-    name = re.escape((spec.message or "").rpartition(".")[2])
-    message = spec.message if re.search(rf"\bmessage\s+{name}\b", version.text.definition) else None
+    """A registry's version with the Topic's options. One that lacks the Topic's message is read by its first.
+
+    With ``message``, this compiles the version: the operator calls it in a thread.
+    """
+    message = None
+    if spec.message is not None and version.text.format == SchemaFormat.PROTOBUF:
+        from sluice.schema.protobuf import find_message_name
+
+        message = find_message_name(version.text, spec.message)
     return replace(version, text=replace(version.text, message=message, checks_formats=spec.check_formats))
 
 

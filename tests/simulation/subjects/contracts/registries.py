@@ -16,6 +16,9 @@ OTHER_CLUSTER = {"name": "test", "namespace": "kafka"}
 _OTHER_ADDRESS = "test.example:9092"
 _URLS = {"here": "http://registry.example", "elsewhere": "http://registry.test.example"}
 _LATENCY = 0.004
+_MOST_IN_A_SECOND = 61
+_PATIENCE = 300
+"""The manual: seconds for which conditions stay as they are while a registry answers with status 429."""
 
 
 class Registries(Subject):
@@ -23,6 +26,7 @@ class Registries(Subject):
 
     Attributes:
         after_registration: called with the subject in which Sluice has added a version.
+        limited_at: the last time at which a registry answered with status 429.
     """
 
     name = "registries"
@@ -31,7 +35,9 @@ class Registries(Subject):
         simulation = self.simulation
         self.here, self.elsewhere = StandInRegistry(extended=True), StandInRegistry(extended=True, first_id=501)
         self.after_registration = lambda subject: None
-        self._deletions = []
+        self._deletions, self._broken, self._pauses = [], [], {}
+        self.limited_at, self._limited_since = float("-inf"), None
+        self.here.retry_after = self.elsewhere.retry_after = None
         self.other_kafka = other = simulation.add_kafka(_OTHER_ADDRESS)
         other.authorizer, other.super_users = True, simulation.kafka.super_users
         other.set_password("sluice", "secret")
@@ -43,9 +49,13 @@ class Registries(Subject):
         spec = merge_patch(self.simulation.cluster.spec, changes)
         self.simulation.apply("MessagingCluster", OTHER_CLUSTER["namespace"], OTHER_CLUSTER["name"], spec)
 
-    @action(1, which=("here", "here", "elsewhere"))
-    def cut_off(self, which):
-        getattr(self, which).is_down = True
+    @action(1, which=("here", "here", "elsewhere"), retry_after=(None, None, 1, 20))
+    def cut_off(self, which, retry_after=None):
+        """The registry refuses connections. With ``retry_after``, other clients use up its limit instead."""
+        registry = getattr(self, which)
+        registry.is_down, registry.retry_after, registry.limit = True, retry_after, 0 if retry_after else None
+        if retry_after and which == "here" and self._limited_since is None:
+            self._limited_since = self.simulation.now
 
     @action(6, always=True, when=lambda registries: registries.here.is_down or registries.elsewhere.is_down)
     def mend(self):
@@ -53,18 +63,50 @@ class Registries(Subject):
 
     def heal(self):
         self.here.is_down = self.elsewhere.is_down = False
+        self.here.limit = self.elsewhere.limit = None
 
     def check(self):
         for path in self._deletions:
             self.simulation.violate("Sluice deletes no subject and no version", path)
+        for promise, details in self._broken:
+            self.simulation.violate(promise, details)
+
+    def check_condition(self, condition):
+        """Called with a Topic's ``SchemaReady``."""
+        is_early = self._limited_since is not None and self.simulation.now - self._limited_since < _PATIENCE
+        if is_early and "status 429" in condition.get("message", ""):
+            self.simulation.violate("conditions stay as they are while a registry is busy", condition)
+
+    def _check_pause(self, registry):
+        """Called when a request is sent. A new operator doesn't know of a pause that the former one was asked for."""
+        operator, end = self._pauses.get(registry, (None, 0))
+        if operator is self.simulation.operator and (early := end - asyncio.get_running_loop().time()) > 0.01:
+            self._broken.append(("Sluice waits after status 429", f"a request came {early:.1f} s too early"))
+
+    def _admit(self, registry):
+        """Whether a request is within the registry's limit."""
+        loop = asyncio.get_running_loop()
+        is_admitted = registry.admit_request()
+        recent = [time for time, _ in registry.arrivals[-2 * _MOST_IN_A_SECOND :] if time > loop.time() - 1]
+        if len(recent) > _MOST_IN_A_SECOND:
+            self._broken.append(("requests to a registry are paced", f"{len(recent)} in a second"))
+        if not is_admitted:
+            self._pauses[registry] = self.simulation.operator, loop.time() + registry.retry_after
+            self.limited_at = self.simulation.now
+        return is_admitted
 
     @asynccontextmanager
     async def _connect(self, access):
         registry = self.here if access.url == _URLS["here"] else self.elsewhere
 
         async def send(method, path, body):
+            self._check_pause(registry)
             await asyncio.sleep(_LATENCY)
             processes.end_if_killed()
+            if not self._admit(registry):
+                from sluice.kafka.schema_registry import RegistryBusyError
+
+                raise RegistryBusyError(registry.retry_after)
             if registry.is_down:
                 raise RegistryDownError("can't be reached: connection refused")
             before = {subject: len(versions) for subject, versions in registry.subjects.items()}

@@ -30,6 +30,8 @@ _RULES = (
 )
 _MOMENT = 1
 """Seconds for which a reconcile that is under way may go by what it has read before."""
+_BUSY_MOMENT = 30
+"""The same for one that waits for a busy registry."""
 
 
 class WrittenOrder(NamedTuple):
@@ -292,7 +294,9 @@ class ChangingSchemas(Subject):
 
     def _check_step(self, promise, new_id, former_id):
         """One of the states that a reconcile may have read has to allow the step."""
-        states = [one for one in self.list_states(self.simulation.now - _MOMENT) if one.spec]
+        now = self.simulation.now
+        moment = _BUSY_MOMENT if now - self.simulation.registries.limited_at < _BUSY_MOMENT else _MOMENT
+        states = [one for one in self.list_states(now - moment) if one.spec]
         shapes = _LISTED_SHAPES | dict(self.states[-1].versions)
         obstacles = [self._list_obstacles(state, shapes, new_id, former_id) for state in states]
         if all(obstacles) and not self.is_misled:
@@ -326,6 +330,7 @@ class ChangingSchemas(Subject):
         simulation = self.simulation
         for promise, details in self._broken:
             simulation.violate(promise, details)
+        simulation.registries.check_condition(simulation.get_condition(ORDERS, "SchemaReady"))
         if self._registry.is_down:
             self._unanswered = simulation.now
         if simulation.faults.has_had_time(self._changed):

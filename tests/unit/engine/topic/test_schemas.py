@@ -330,6 +330,64 @@ async def test_one_topics_slow_registration_is_no_outage_for_the_others(world, r
     assert world.condition(known, "SchemaReady") == ACCEPTED
 
 
+async def test_conditions_stay_while_the_registry_is_busy_until_that_lasts_too_long(world, registry):
+    known = await apply(world, "known", definition=V1, registry="Register")
+    await apply(world, "refused", definition=make_money(2), registry="Register")
+    refused = await apply(world, "refused", definition=make_money(4), registry="Register", against="All")
+    waiting = await apply(world, "waiting", definition=V1, registry="Follow")
+    before = [world.status(key) for key in (known, refused, waiting)]
+    registry.limit, registry.retry_after = 0, 60
+    registry.arrivals.clear()
+    new = put(world, "new", definition=V1, registry="Register")
+    await world.reconcile(known, refused, waiting, new)
+    assert [world.status(key) for key in (known, refused, waiting)] == before
+    assert (world.condition(new), world.find_events("RegistryUnreachable")) == (("False", "Progressing"), [])
+    world.now += timedelta(minutes=5)
+    await world.reconcile(known)
+    assert len(registry.arrivals) == 1
+    assert "status 429" in world.message(known, "SchemaReady")
+    assert world.condition(known) == ("True", "Ready")
+
+
+async def test_a_soft_deleted_subject_that_the_registry_hides_gets_a_new_version(world, registry):
+    registry.hides_deleted = True
+    register(registry, "orders-value", V1)
+    registry.answer("DELETE", "/subjects/orders-value")
+    key = await apply(world, definition=V2, registry="Register")
+    assert (world.condition(key, "SchemaReady"), world.status(key)["schema"]["version"]) == (ACCEPTED, 2)
+    assert [version.number for version in (await resolve(world, key)).versions] == [1, 2]
+
+
+async def test_a_follower_says_at_once_that_its_schema_cannot_be_compiled(world, registry):
+    registry.answer("POST", "/subjects/orders-value/versions", {"schema": '{"pattern": "(?=a)"}', "schemaType": "JSON"})
+    key = await apply(world, format="JSONSchema", registry="Follow")
+    assert (world.condition(key), world.condition(key, "SchemaReady")) == (
+        ("True", "Ready"),
+        ("False", "SchemaInvalid"),
+    )
+    assert "look-around" in world.message(key, "SchemaReady")
+
+
+async def test_an_import_may_be_longer_than_a_definition_and_comments_are_not_registered(world, registry):
+    long = json.dumps(json.loads(MONEY) | {"doc": "x" * 200_000})
+    schema = IMPORTING | {"definition": "// A licence\n" + make_order(PRICE), "imports": {"shop.Money": long}}
+    assert world.condition(await apply(world, **schema), "SchemaReady") == ACCEPTED
+    assert (
+        world.condition(await apply(world, "a", registry="Follow", subject="orders-value"), "SchemaReady") == ACCEPTED
+    )
+    follower = await apply(world, "b", registry="Follow", subject="shop.Money")
+    assert "beyond Sluice's 100,000 characters" in world.message(follower, "SchemaReady")
+
+
+async def test_a_number_of_a_soft_deleted_version_is_not_registered_again(world, registry):
+    for field in ("string email = 2;", "", "string coupon = 2;"):
+        if "coupon" in field:
+            registry.answer("DELETE", "/subjects/orders-value/versions/1")
+        text = f'syntax = "proto3"; message Order {{ int64 id = 1; {field} }}'
+        key = await apply(world, format="Protobuf", definition=text, registry="Register")
+    assert "which version 1 (id 1) uses for email" in world.message(key)
+
+
 async def test_a_revert_ends_the_pass_that_its_change_has_begun(world):
     shop, options = {"name": "shop", "type": "string"}, {"registry": "Register", "against": "Retained"}
     for definition in (V1, accepted := make_order(ID, shop | {"default": ""}), make_order(ID, shop)):

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import re
+from base64 import b64decode, b64encode
 
 import pytest
+from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
 from sluice.api.reasons import Reason
 from sluice.api.schema import TopicSchema
 from sluice.api.topic import TopicStatus
 from sluice.plan.schema.compatibility import check_schema_change, describe_declared
-from sluice.plan.schema.subjects import is_tighter, list_direct_imports
-from sluice.schema.texts import SchemaText
+from sluice.plan.schema.subjects import apply_options, is_tighter, list_direct_imports
+from sluice.schema.schema import compile_schema
+from sluice.schema.texts import SchemaText, SchemaVersion
 from tests.unit.schema.orders import ID, MONEY, NOTE, PRICE, make_money, make_order
 
 SHOP = {"name": "shop", "type": "string"}
@@ -171,6 +174,120 @@ def test_a_schema_without_the_new_fields_only_gets_warnings(new, old, warning):
 )
 def test_only_direct_imports_become_references(format_, definition, direct):
     assert list_direct_imports(SchemaText(format_, definition, ((direct, MONEY), ("other", MONEY)))) == [direct]
+
+
+def make_proto(fields="", values="", package="shop"):
+    message = f"message Order {{ State state = 1; {fields} }} enum State {{ NEW = 0; {values} }}"
+    return f'syntax = "proto3"; package {package}; {message}'
+
+
+EMAIL, RESERVED, COUPON = (make_proto(text) for text in ("string email = 2;", "reserved 2;", "string coupon = 2;"))
+PAID, RESERVED_VALUE, SENT = (make_proto(values=text) for text in ("PAID = 1;", "reserved 1;", "SENT = 1;"))
+
+
+@pytest.mark.parametrize(
+    ("history", "words"),
+    [
+        ((EMAIL, RESERVED, COUPON), "Order.coupon has the number 2, which version 1 (id 1) uses for email"),
+        ((EMAIL, make_proto(), COUPON), "which version 1 (id 1) uses for email"),
+        ((RESERVED, COUPON), "which version 1 (id 1) reserves"),
+        ((RESERVED, make_proto(), COUPON), "which version 1 (id 1) reserves"),
+        ((RESERVED, make_proto("string coupon = 2;", package="shop.v2")), "which version 1 (id 1) reserves"),
+        ((EMAIL, RESERVED, make_proto()), "Order no longer reserves the number 2, as version 2 (id 2) does"),
+        ((PAID, RESERVED_VALUE, SENT), "State.SENT has the number 1, which version 1 (id 1) uses for PAID"),
+        ((RESERVED_VALUE, SENT), "which version 1 (id 1) reserves"),
+        ((EMAIL, RESERVED), ""),
+        ((EMAIL, COUPON), ""),
+        ((EMAIL, RESERVED, EMAIL), ""),
+        ((PAID, RESERVED_VALUE, PAID), ""),
+        ((RESERVED, make_proto("reserved 2 to max;")), ""),
+    ],
+)
+def test_a_number_of_protobuf_is_never_given_to_something_else(history, words):
+    old, new = (make_history(*versions, format="Protobuf") for versions in (history[:-1], history))
+    refusal = find_refusal(new, old)
+    assert words in refusal if words else not refusal
+    assert not find_refusal(new, None, TopicStatus(schema=describe_declared(new))), "once it has been accepted"
+    if words:
+        assert not find_refusal(new.model_copy(update={"allow_unproven": refusal.split("'")[-2]}), old)
+
+
+@pytest.mark.parametrize("compatibility", ["Forward", "Full"])
+def test_a_reserved_number_is_kept_in_each_direction_and_without_versions(compatibility):
+    old, new = (make_spec(text, format="Protobuf", compatibility=compatibility) for text in (RESERVED, COUPON))
+    assert "which the former definition reserves" in find_refusal(new, old)
+
+
+@pytest.mark.parametrize(
+    ("format_", "old", "new", "passes"),
+    [
+        ("Protobuf", EMAIL, EMAIL.replace("email = 2;", "email=2; // of the customer\n"), True),
+        ("Protobuf", EMAIL, COUPON, False),
+        ("Avro", V1, "/* A licence */\n" + make_order(ID | {"doc": "see https://a", "aliases": ["nr"]}), True),
+        ("Avro", V1, LONG, False),
+        ("JSONSchema", '{"type": "integer"}', '{"type": "integer", "title": "Id", "description": "a"}', True),
+        ("JSONSchema", '{"const": {"title": "a"}}', '{"const": {"title": "b"}}', False),
+        ("JSONSchema", '{"title": "io.debezium.time.Time"}', '{"title": "io.debezium.time.MicroTime"}', False),
+    ],
+)
+def test_documentation_may_change_under_the_same_id(format_, old, new, passes):
+    before, after = make_history(old, format=format_), make_history(new, format=format_)
+    assert (not find_refusal(after, before)) == passes
+    assert (not find_refusal(after, None, TopicStatus(schema=describe_declared(before)))) == passes
+
+
+def make_enum(*symbols):
+    return make_order({"name": "state", "type": {"type": "enum", "name": "E", "symbols": symbols, "default": "A"}})
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "allowed_by"),
+    [
+        (V1, make_order(ID | {"doc": "The number."}), {"Backward", "Full"}),
+        (V1, make_order(ID | {"name": "number", "aliases": ["id"]}), {"Backward"}),
+        (V1, LONG, {"Backward"}),
+        (make_enum("A"), make_enum("A", "B"), {"Backward"}),
+        (make_enum("A", "B"), make_enum("B", "A"), set()),
+        (make_order(ID, SHOP), make_order(SHOP, ID), set()),
+        ('["null", "int"]', '["int", "null"]', set()),
+        ('["int", "long"]', '["long", "int"]', set()),
+        (V1, V2, set()),
+    ],
+)
+def test_avro_without_ids_may_change_if_all_bytes_keep_their_meaning(old, new, allowed_by):
+    def passes(mode):
+        return not find_refusal(*(make_spec(text, framing="None", compatibility=mode) for text in (new, old)))
+
+    assert set(filter(passes, ("Backward", "Full"))) == allowed_by
+
+
+def test_an_avro_file_may_have_comments_and_a_mistake_keeps_its_line():
+    commented = '// A licence\n{"type": "enum", /* a\n"b" */ "name": "E", "doc": "a // b", "symbols": ["A"]}'
+    assert not find_refusal(make_spec(commented))
+    assert "line 3" in find_refusal(make_spec(commented.replace('"E",', '"E"')))
+
+
+def test_a_large_file_of_validation_rules_is_needed_only_once():
+    rules = (
+        "// " + "a long comment " * 14_000 + '\nsyntax = "proto2"; package buf.validate;'
+        'import "google/protobuf/descriptor.proto"; extend google.protobuf.FieldOptions { optional bool field = 1159; }'
+    )
+    first, second = (
+        make_proto(f"string id = 2 [(buf.validate.field) = true]; {more}") + 'import "buf/validate/validate.proto";'
+        for more in ("", "string note = 3;")
+    )
+    old = make_history(first, format="Protobuf", imports={"buf/validate/validate.proto": rules})
+    new = make_history(first, second, format="Protobuf", imports={"buf/validate/validate.proto": rules + "message A{}"})
+    assert check_schema_change(new, old).refusals == []
+
+
+def test_a_topics_message_is_found_in_a_descriptor_and_in_an_earlier_package():
+    text = 'syntax = "proto3"; package shop.v1; /* message Refund */ message Item {} message Order {}'
+    files = FileDescriptorSet.FromString(b64decode(compile_schema(SchemaText("Protobuf", text)).descriptors))
+    for definition in (text, b64encode(files.file[0].SerializeToString()).decode()):
+        version = SchemaVersion(SchemaText("Protobuf", definition))
+        specs = (make_spec(text, format="Protobuf", message=f"shop.{n}") for n in ("v1.Order", "v2.Order", "v1.Refund"))
+        assert [apply_options(version, spec).text.message for spec in specs] == ["shop.v1.Order"] * 2 + [None]
 
 
 def test_a_level_is_tighter_only_if_it_demands_all_that_the_present_one_does():

@@ -1,0 +1,86 @@
+"""Compare the units of times in two JSON Schemas. Kafka Connect's converter states them only in ``title``."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.schema.json_formulas import Formulas, enter_scope
+from sluice.schema.time_units import UNIT_OF_NAME, differ_only_in_size
+
+if TYPE_CHECKING:
+    from jsonschema_rs import Resolved
+
+    from sluice.schema.json_schema import JsonSchema
+
+
+class _Subschema(NamedTuple):
+    """A part of a schema. ``address`` is the same each time that a recursive reference leads to it."""
+
+    address: tuple[str | int, ...]
+    contents: Any
+    scope: Resolved
+
+
+def compare_units(reader: JsonSchema, writer: JsonSchema, top: str) -> Iterator[SchemaDifference]:
+    """The places whose numbers the reader takes in another unit. Raises UndecidedError if that is too much work."""
+    if not all(map(_mentions_unit, (reader, writer))):
+        return
+    budget, seen = Formulas(), set()
+    roots = ([_Subschema((), schema.root.contents, schema.root)] for schema in (reader, writer))
+    places = [(top, next(roots), next(roots))]
+    for place, *sides in places:  # grows
+        read, written = (_list_alternatives(parts, budget) for parts in sides)
+        if (pair := tuple(frozenset(part.address for part in parts) for parts in (read, written))) in seen:
+            continue
+        seen.add(pair)
+        new, old = _list_units(read), _list_units(written)
+        if new and (lost := sorted(old.keys() - new.keys())):
+            reason = f"{old[lost[0]]} would be read as {min(new.values())}, which changes the meaning of its values"
+            is_converted = len(old) == len(new) == 1 and differ_only_in_size(*old, *new)
+            yield SchemaDifference(ChangeVerdict.BREAKING, place, reason, is_converted=is_converted)
+        inner = _list_children(written)
+        places += [(place + step, parts, inner[step]) for step, parts in _list_children(read).items() if step in inner]
+
+
+def _mentions_unit(schema: JsonSchema) -> bool:
+    texts = (schema.text.definition, *dict(schema.text.imports).values())
+    return any(name in text for text in texts for name in UNIT_OF_NAME)
+
+
+def _list_units(parts: list[_Subschema]) -> dict[str, str]:
+    titles = (part.contents.get("title") for part in parts)
+    return {UNIT_OF_NAME[title]: title for title in titles if isinstance(title, str) and title in UNIT_OF_NAME}
+
+
+def _list_alternatives(parts: list[_Subschema], budget: Formulas) -> list[_Subschema]:
+    """These schemas, and all that describe the same value through references and combinations."""
+    found: dict[tuple[str | int, ...], _Subschema] = {}
+    todo = list(parts)
+    for address, contents, outer in todo:  # grows
+        budget.spend(10)
+        if not isinstance(contents, dict) or address in found:
+            continue
+        scope = enter_scope(contents, outer)
+        found[address] = _Subschema(address, contents, scope)
+        if isinstance(reference := contents.get("$ref"), str):
+            target = scope.resolver.lookup(reference)
+            todo.append(_Subschema((scope.resolver.base_uri, reference), target.contents, target))
+        for word in ("allOf", "anyOf", "oneOf"):
+            todo += (_Subschema((*address, word, at), inner, scope) for at, inner in enumerate(contents.get(word, ())))
+        todo += (_Subschema((*address, word), contents.get(word), scope) for word in ("then", "else"))
+    return list(found.values())
+
+
+def _list_children(parts: list[_Subschema]) -> dict[str, list[_Subschema]]:
+    """The schemas of a value's properties and items, by the step that leads to each."""
+    children = defaultdict(list)
+    for address, contents, scope in parts:
+        steps = {f".{name}": inner for name, inner in contents.get("properties", {}).items()}
+        steps |= {".*": contents.get("additionalProperties"), "[]": contents.get("items")}
+        for step, inner in steps.items():
+            if isinstance(inner, dict):
+                children[step].append(_Subschema((*address, step), inner, scope))
+    return children
