@@ -31,7 +31,7 @@ async def find_topic_schemas(kube: Kube | None, place: TopicPlace | None) -> Rec
         return RecordSchemas()
     if place.resource is None or (spec := place.resource.spec.schema_) is None:
         return RecordSchemas()
-    found = RecordSchemas(Schema.of(spec))
+    found = RecordSchemas(Schema.of(spec, keeps_earlier=True))
     if spec.registry is not None:
         found = await _add_registered_versions(kube, place, spec, place.resource.status.schema_)
     await asyncio.to_thread(_compile_versions, found)

@@ -23,7 +23,7 @@ from sluice.plan.browse.search_selection import SearchSelection
 if TYPE_CHECKING:
     from sluice.schema.schema import Schema
 
-__all__ = ["SearchProgress", "SearchSelection", "SearchStep", "search_topic"]
+__all__ = ["SearchProgress", "SearchSelection", "SearchStep", "check_expression", "search_topic"]
 
 Unpacked = tuple[RecordBatch, bytes | memoryview]
 """Some records of a batch without compression, and its header with their number."""
@@ -39,6 +39,15 @@ class SearchStep:
 
     records: Sequence[RawRecord]
     progress: SearchProgress
+
+
+async def check_expression(selection: SearchSelection, schema: Schema | None, found: ResolvedRange) -> ResolvedRange:
+    """Raise BrowseError if the expression doesn't fit the schema; else return the range, with any warning as a note."""
+    try:
+        warning = await asyncio.to_thread(selection.check_fields, schema) if selection.where else None
+    except ValueError as error:
+        raise BrowseError(str(error)) from error
+    return found.with_note(warning) if warning else found
 
 
 async def search_topic(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final
 
 from sluice.cel.operations import (
@@ -27,6 +27,7 @@ from sluice.cel.operations import (
     spend,
 )
 from sluice.cel.regex import compile_regex
+from sluice.cel.syntax import Syntax, SyntaxKind
 from sluice.schema.tagged_values import untag
 
 Node = Callable[[Scope], Any]
@@ -53,7 +54,7 @@ _FORMER_SYNTAX: Final = re.compile(r"\\[uUpP<>]|\(\?[a-zA-Z-]*[xuR]|\{[0-9,]{4}"
 
 
 class CelParser:
-    """Parses one expression: ``root`` evaluates it, and ``names`` are the variables that it uses.
+    """Parses one expression: ``root`` evaluates it, ``tree`` is its syntax, and ``names`` are the variables it uses.
 
     Raises ValueError with line and column if it is invalid. Calls that can only fail, such as of an unknown function,
     are listed in ``mistakes`` instead, and fail when they are reached: earlier releases accepted them.
@@ -67,11 +68,22 @@ class CelParser:
         self._locals: list[str] = []
         self._constants: dict[Node, Any] = {}
         self._fields: dict[Node, tuple[Node, str]] = {}
+        self._syntax: dict[Node, Syntax] = {}
         self._last_has = -1
         self.names: set[str] = set()
         self.mistakes: list[ValueError] = []
         self.root = self._parse()
+        self.tree = self._syntax[self.root]
         self._expect("")
+
+    def _note(
+        self, node: Node, first: int, kind: SyntaxKind, name: str = "", parts: Sequence[Node] = (), value: Any = None
+    ) -> Node:
+        """Remember what a node was made from: the tokens from number ``first`` to the last one that was taken."""
+        _, last, at = self._tokens[self._at - 1]
+        inner = tuple(self._syntax[part] for part in parts)
+        self._syntax[node] = Syntax(kind, name, inner, self._tokens[first][2], at + len(last), value)
+        return node
 
     def _refuse(self, why: str, back: int = 0) -> ValueError:
         lines = self._text[: self._tokens[self._at - back][2]].split("\n")
@@ -103,12 +115,12 @@ class CelParser:
         self._at += 1
         return name
 
-    def _make_constant(self, value: Any) -> Node:
+    def _make_constant(self, value: Any, tokens: int = 1) -> Node:
         def node(_: Scope) -> Any:
             return value
 
         self._constants[node] = value
-        return node
+        return self._note(node, self._at - tokens, "constant", value=value)
 
     def _parse(self) -> Node:
         begin, condition = self._at, self._parse_operators(0)
@@ -121,7 +133,8 @@ class CelParser:
         def choose(scope: Scope) -> Any:
             return (then if _check_bool("?:", condition(scope)) else otherwise)(scope)
 
-        return _retry_without_nulls(choose) if guarded else choose
+        node = _retry_without_nulls(choose) if guarded else choose
+        return self._note(node, begin, "operator", "?:", [condition, then, otherwise])
 
     def _parse_operators(self, lowest: int) -> Node:
         begin, node = self._at, self._parse_unary()
@@ -134,6 +147,7 @@ class CelParser:
             else:
                 node = _make_logic(sign, operands)
                 node = _retry_without_nulls(node) if self._last_has >= begin else node
+            self._note(node, begin, "operator", sign, operands)
         return node
 
     def _make_operation(self, sign: str, begin: int, left: Node, right: Node) -> Node:
@@ -154,22 +168,26 @@ class CelParser:
         return operate
 
     def _parse_unary(self) -> Node:
-        sign = self._tokens[self._at][1]
+        begin, sign = self._at, self._tokens[self._at][1]
         if sign == "!" or (sign == "-" and self._tokens[self._at + 1][0] not in ("int", "double")):
             self._at += 1
-            return _make_call(sign, [self._parse_unary()])
+            operands = [self._parse_unary()]
+            return self._note(_make_call(sign, operands), begin, "call", sign, operands)
         node = self._parse_primary()
         while True:
             if self._take("["):
                 optional, key = self._take("?"), self._parse()
                 self._expect("]")
-                node = _make_lookup(node, key, str(self._constants.get(key, "a key")), optional)
+                parent, node = node, _make_lookup(node, key, str(self._constants.get(key, "a key")), optional)
+                self._note(node, begin, "lookup", "[", [parent, key], optional)
             elif self._take("."):
                 optional, name = self._take("?"), self._take_name()
                 if not optional and self._take("("):
-                    node = self._parse_macro(name, node) if name in _MACROS else self._parse_call(name, [node])
+                    is_macro = name in _MACROS
+                    node = self._parse_macro(name, node, begin) if is_macro else self._note_call(name, [node], begin)
                 else:
-                    parent, node = node, _make_lookup(node, self._make_constant(name), name, optional)
+                    parent, node = node, _make_lookup(node, key := self._make_constant(name), name, optional)
+                    self._note(node, begin, "lookup", ".", [parent, key], optional)
                     self._fields[node] = parent, name
             else:
                 return node
@@ -180,7 +198,7 @@ class CelParser:
         self._at += 1
         if kind in ("text", "int", "double"):
             try:
-                return self._make_constant(_read_literal(kind, sign + token))
+                return self._make_constant(_read_literal(kind, sign + token), 1 + len(sign))
             except (ValueError, KeyError, OverflowError):
                 raise self._refuse(f"{sign}{token} is out of range, or has an invalid escape", 1) from None
         if token == "(":  # noqa: S105 - a token of the expression
@@ -194,10 +212,11 @@ class CelParser:
         return self._parse_name(token)
 
     def _parse_name(self, name: str) -> Node:
+        begin, written = self._at - 1, name
         if name == "optional" and name not in self._locals and self._take("."):
             name += "." + self._take_name()
         if self._take("("):
-            return self._parse_call(name, [])
+            return self._note_call(name, [], begin)
         if name in self._locals:
             name = f"{name} {self._locals.count(name)}"
         elif name in self._variables:
@@ -209,9 +228,10 @@ class CelParser:
             raise self._refuse(
                 f"{name} doesn't exist here{hint}: the expression can use {', '.join(self._variables)}", 1
             )
-        return lambda scope: scope[name]
+        return self._note(lambda scope: scope[name], begin, "variable", written)
 
     def _parse_collection(self, end: str) -> Node:
+        begin = self._at - 1
         entries: list[tuple[bool, Node | None, Node]] = []
         while not self._take(end):
             optional, key, node = self._take("?"), None, self._parse()
@@ -223,8 +243,16 @@ class CelParser:
                 self._expect(end)
                 break
         if end == "]" and all(node in self._constants and not optional for optional, _, node in entries):
-            return self._make_constant([self._constants[node] for _, _, node in entries])
-        return _make_collection(entries, is_map=end == "}")
+            made = self._make_constant([self._constants[node] for _, _, node in entries])
+        else:
+            made = _make_collection(entries, is_map=end == "}")
+        parts = [part for _, key, node in entries for part in (key, node) if part is not None]
+        has_optional = any(optional for optional, _, _ in entries)
+        return self._note(made, begin, "map" if end == "}" else "list", "", parts, has_optional)
+
+    def _note_call(self, name: str, arguments: list[Node], first: int) -> Node:
+        node = self._parse_call(name, arguments)  # which appends the arguments in parentheses
+        return self._note(node, first, "call", name, arguments)
 
     def _parse_call(self, name: str, arguments: list[Node]) -> Node:
         begin = self._at
@@ -258,7 +286,7 @@ class CelParser:
             return self._make_failure(why, back)
         return _make_call(name, arguments)
 
-    def _parse_macro(self, name: str, source: Node) -> Node:
+    def _parse_macro(self, name: str, source: Node, first_token: int) -> Node:
         self._locals.append(variable := self._take_name())
         slot, begin = f"{variable} {self._locals.count(variable)}", self._at
         self._expect(",")
@@ -266,7 +294,8 @@ class CelParser:
         second = self._parse() if name == "map" and self._take(",") else None
         self._expect(")")
         self._locals.pop()
-        return _make_macro(name, source, slot, self._at - begin, first, second)
+        node = _make_macro(name, source, slot, self._at - begin, first, second)
+        return self._note(node, first_token, "macro", name, [source, first, *([second] if second else [])], variable)
 
 
 def _read_literal(kind: str, token: str) -> Any:

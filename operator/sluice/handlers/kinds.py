@@ -13,6 +13,7 @@ from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
 from sluice.engine.cluster.zones import check_zones
 from sluice.handlers.admission import INVALID, admit_or_refuse
+from sluice.handlers.expressions import admit_expressions
 from sluice.handlers.schemas import admit_schema
 
 
@@ -34,6 +35,11 @@ async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
     refused: list[str] = []
     if body["kind"] == "Topic":
         refused, warnings = await admit_schema(body, kwargs.get("old"))
+        kwargs["warnings"] += warnings
+    elif body["kind"] == "ReplayJob":
+        refused, warnings = await admit_expressions(
+            memo.operator.context, memo.operator.resync, body, kwargs.get("old"), dryrun=bool(kwargs.get("dryrun"))
+        )
         kwargs["warnings"] += warnings
     elif body["kind"] == "MessagingCluster":
         if tried := list_template_trials(body, kwargs.get("old")):

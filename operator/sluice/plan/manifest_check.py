@@ -13,14 +13,21 @@ from typing import Any, Final, NamedTuple
 from pydantic import ValidationError
 
 from sluice.api.base import problems
-from sluice.api.objects import KINDS, AnyResource, Body, InvalidSpecError, Key, clusters_of, key_of, parse
+from sluice.api.objects import KINDS, AnyResource, Body, InvalidSpecError, Key, cluster_key, clusters_of, key_of, parse
 from sluice.plan.admission import ClusterView, check_topic_schema, find_warnings, list_refusals
 from sluice.plan.crd_validation import FieldFault, FieldPath, apply_crd, find_broken_rules
 from sluice.plan.hold.refusal import explain_refused_hold
 from sluice.plan.ownership import allows_namespace, find_meant_cluster, name_in_kafka
+from sluice.plan.replay.planning.expression_checks import (
+    add_dead_letter_topic,
+    check_expressions,
+    has_expressions,
+    list_topics_with_values,
+)
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import quote_settings, times_without_zone
 from sluice.plan.tenant.prefixes import fold_topic_name
+from sluice.schema.schema import Schema
 
 _READY: Final = {"observedGeneration": 1, "conditions": [{"type": "Ready", "status": "True"}]}
 _FIELD: Final = re.compile(r"\bspec(\.\w+)+")
@@ -135,10 +142,34 @@ class ManifestChange:
             yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "version"))
         if key.kind == "MessagingCluster" and old:
             yield from _find_changed_zones(body["spec"], old["spec"])
+        if key.kind == "ReplayJob":
+            yield from self._check_expressions(key, is_new=old is None)
         if key.kind == "Topic":
             former = old or self._predecessors.get(_find_claim(body))
             yield from self._check_schema(body, former or self._recover_schema(body))
             yield from _find_waiting_changes(body["spec"], former["spec"]) if former else ()
+
+    def _check_expressions(self, key: Key, *, is_new: bool) -> Iterator[ManifestFinding]:
+        """The findings about a ReplayJob's expressions, by the schemas of the Topics among the manifests."""
+        spec, schemas, unlisted = self._parsed[key].spec, {}, []
+        if not has_expressions(spec):
+            return
+        if group := spec.source.dead_letters_of:
+            spec = add_dead_letter_topic(spec, self._new.get(Key("ConsumerGroup", key.namespace, group)))
+        for name in list_topics_with_values(spec):
+            owner = self._owners.get(("Topic", cluster_key(spec.cluster_ref, key.namespace), name))
+            topic = self._parsed.get(owner) if owner else None
+            if (declared := topic and topic.spec.schema_) and declared.definition is not None:
+                schemas[name] = Schema.of(declared, keeps_earlier=True)
+            unlisted += [name] if declared and declared.registry else []
+            if topic is None:
+                why = f"no valid manifest has the Topic of {name}, so expressions weren't checked against its schema"
+                yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "source"))
+            elif name in unlisted and (name not in schemas or (spec.target_ and spec.target_.migrations)):
+                why = f"the versions of topic {name} are in the registry, so expressions weren't checked against them"
+                yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "source"))
+        refusals, warnings = check_expressions(spec, schemas, unlisted)
+        yield from _rate(refusals, warnings) if is_new else _rate([], refusals + warnings)
 
     def _recover_schema(self, body: Body) -> Body | None:
         """A Topic with the schema of its invalid former manifest, if that differs and can be read."""

@@ -29,6 +29,11 @@ class AvroSchema:
         if text.framed and self._type.kind == "bytes":
             self._type.is_bare = True
 
+    @property
+    def root(self) -> AvroType:
+        """The type of a whole value."""
+        return self._type
+
     @cached_property
     def default_error(self) -> str | None:
         """The first default that isn't a value of its type. Such a schema works until a reader needs that default."""

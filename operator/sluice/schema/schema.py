@@ -61,8 +61,11 @@ class Schema:
     registry: str | None = None
 
     @classmethod
-    def of(cls, spec: TopicSchema) -> Schema:
-        """Copy a Topic's ``spec.schema``, without what a registry has: ``context.schemas.resolve`` adds that."""
+    def of(cls, spec: TopicSchema, *, keeps_earlier: bool = False) -> Schema:
+        """Copy a Topic's ``spec.schema``, without what a registry has: ``context.schemas.resolve`` adds that.
+
+        ``keeps_earlier``: also without framing, keep the earlier versions, for the check of expressions.
+        """
         text, versions = make_text(spec), () if spec.versions is None else list_declared_versions(spec)
         return cls(
             text.format,
@@ -72,7 +75,7 @@ class Schema:
             text.imports,
             text.message,
             checks_formats=text.checks_formats,
-            versions=versions if spec.framing is Framing.CONFLUENT else versions[-1:],
+            versions=versions if spec.framing is Framing.CONFLUENT or keeps_earlier else versions[-1:],
             key_framing=spec.key_framing.value,
         )
 

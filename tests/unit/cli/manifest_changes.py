@@ -61,6 +61,7 @@ CHANGES = [
     ("ReplayJob", None, start_replay("2013-01-01T12:00:00"), "time zone"),
     ("ReplayJob", None, start_replay(NOON, select={"value": {"cel": "value.a =="}}), "line 1"),
     ("ReplayJob", None, start_replay(NOON, select={"value": {"cel": "lower(key) == 'a'"}}), "no function lower"),
+    ("ReplayJob", None, start_replay(NOON, select={"value": {"cel": "key == 17"}}), "key == '17'"),
     ("ReplayJob", start_replay(NOON), start_replay("2013-01-01T13:00:00+01:00"), None),
     ("ReplayJob", start_replay(NOON), start_replay(NOON, runId="second"), "can't be changed"),
     ("ReplayJob", None, GOOD["ReplayJob"] | {"target": BAD_MIGRATION}, "migrations[0].cel"),

@@ -15,7 +15,7 @@ import typer
 
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
-from sluice.browse.search import search_topic
+from sluice.browse.search import check_expression, search_topic
 from sluice.browse.session import BrowseError
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
@@ -90,6 +90,7 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
             found = await add_archive_note(connected, found)
         schemas = await find_topic_schemas(connected.kube, connected.place)
         _note(*schemas.notes)
+        found = await check_expression(request.selection, schemas.value, found)
         if unseen := request.selection.describe_unseen_text(schemas.value):
             found = found.with_note(unseen)
         decoder, printer, bar = RecordDecoder(schemas), RecordPrinter(request.output), SearchBar()

@@ -15,7 +15,7 @@ from sluice.browse.listings import describe_topic, list_groups, list_topics
 from sluice.browse.listings_sources import ListingSources
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
-from sluice.browse.search import search_topic
+from sluice.browse.search import check_expression, search_topic
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.browse.tail import last_records
 from sluice.browse.timeline import read_timeline
@@ -141,6 +141,7 @@ class KafkaRoutes:
         found = await resolve_range(
             session, form.topic, start, end, namespace=form.namespace, read_to_end=form.read_to_end
         )
+        found = await check_expression(selection, schemas.value, found)
         if unseen := selection.describe_unseen_text(schemas.value):
             found = found.with_note(unseen)
         opening = {"readAs": session.identity, "range": found.as_json(), "notes": [*schemas.notes, *found.notes]}

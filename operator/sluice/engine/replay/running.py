@@ -25,6 +25,7 @@ from sluice.engine.replay.control import PositionKeeper
 from sluice.engine.replay.identity import objects_of, positions_of, publish_replay_event, run_name_of
 from sluice.engine.replay.outcomes import complete_replay, fail_replay
 from sluice.engine.replay.planning.changed_spec import retire_earlier_specs
+from sluice.engine.replay.planning.expression_checks import warn_of_frozen_expressions
 from sluice.engine.replay.step import ReplayPass
 from sluice.engine.replay.target_settings import batch_limit, find_compacted, read_codecs
 from sluice.engine.runtime.errors import WaitingError
@@ -166,7 +167,7 @@ class RunningReplays:
             await self._jobs.remove_for_new_route(workers, entry.plan.epoch)
         with explain_refusals():
             grant = await self._credentials.grant(workers, kafkas.connect, routes)
-        for note in grant.notes:
+        for note in [*grant.notes, *await warn_of_frozen_expressions(self._context, job, entry.schemas)]:
             if note not in entry.plan.warnings:
                 warnings = [*entry.plan.warnings, note]
                 entry = replace(entry, plan=entry.plan.model_copy(update={"warnings": warnings}))

@@ -105,6 +105,17 @@ class SearchSelection:
                 " not the key as it is shown: use --key-regex without ^, which finds a text anywhere in the key"
             )
 
+    def check_fields(self, schema: Schema | None) -> str | None:
+        """Raise `ValueError` if ``where`` doesn't fit the types of a topic's records; else return any warning."""
+        if not self.where:
+            return None
+        from sluice.cel.schema_check import ValueSchemas, check_selection
+
+        verdict = check_selection(self.where, ValueSchemas.of_current([schema]))
+        if verdict.refusal is not None:
+            raise ValueError(f"--where: {verdict.refusal}")
+        return verdict.warning and f"--where: {verdict.warning}"
+
     def describe_unseen_text(self, schema: Schema | None) -> str | None:
         """A note if values may be shown with ``text`` in them, although their bytes don't have it."""
         if not self.text:

@@ -14,6 +14,7 @@ from sluice.engine.replay.archive import explain_large_scan, find_archived_sourc
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.changed_spec import add_waiting_start, subtract_earlier_copies, take_over_ranges
 from sluice.engine.replay.planning.delivery import find_declared_delivery
+from sluice.engine.replay.planning.expression_checks import warn_of_expressions
 from sluice.engine.replay.planning.live_writers import has_new_writes
 from sluice.engine.replay.planning.observation import add_archive_with_deleted, known_snapshots, observe_replay
 from sluice.engine.replay.planning.residency import boundary_of
@@ -126,6 +127,7 @@ async def _observe_sources(
         observation = replace(observation, declared=find_declared_delivery(context, part))
         return replace(
             observation,
+            notes=(*observation.notes, *await warn_of_expressions(context, part, schemas, names_topic=len(parts) > 1)),
             target_keep_ms=keep_ms,
             schemas=schemas,
             boundary=boundary,

@@ -39,7 +39,7 @@ def map_versions(
         cels = {
             (version.id, version.guid): migration.cel
             for migration in spec.target.migrations or ()
-            for version in _find_migrated(migration, versions)
+            for version in find_migrated_versions(migration, versions)
         }
         values = [
             _build_mapping(
@@ -81,7 +81,8 @@ def _build_mapping(
     return VersionMapping(old.number or place + 1, by.value, old.id, old.guid, to_id, to_guid, key, cel)
 
 
-def _find_migrated(migration: Migration, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
+def find_migrated_versions(migration: Migration, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
+    """The versions that a migration names."""
     if migration.from_id is not None:
         return [version for version in versions if version.id == migration.from_id]
     return [version for place, version in enumerate(versions, 1) if (version.number or place) == migration.from_version]
@@ -175,7 +176,7 @@ def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
     versions, taken = VersionFinder(source).versions, set[tuple[int | None, str | None]]()
     for number, migration in enumerate(spec.target.migrations or ()):
         field = f"spec.target.migrations[{number}]"
-        names = {(version.id, version.guid) for version in _find_migrated(migration, versions)}
+        names = {(version.id, version.guid) for version in find_migrated_versions(migration, versions)}
         if not names:
             why = "see status.schema of its Topic"
             if not VersionFinder(source).listed:

@@ -1,0 +1,196 @@
+"""Guesses at what the author of a mistaken expression meant. `schema_check` offers only those that pass its check."""
+
+from __future__ import annotations
+
+import json
+import re
+from base64 import b64decode
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from difflib import get_close_matches
+from typing import Any, Final, NamedTuple
+
+from sluice.cel.operations import CelOptional
+from sluice.cel.syntax import Syntax
+from sluice.cel.type_rules import drop_rare, make_constant_type, may_be_equal, may_call
+from sluice.schema.value_types import STRING, Types, ValueType, round_to_float
+
+_NUMBER: Final = re.compile(r"-?(0|[1-9][0-9]{0,17})(\.[0-9]+)?")
+_TIME_OF_DAY: Final = re.compile(r"([0-9]{1,2}):([0-9]{2})(?::([0-9]{2}(?:\.[0-9]+)?))?")
+_DURATION: Final = re.compile(r"-?([0-9.]+(h|ms|m|s|us|ns))+")
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_SECONDS_IN_UNITS: Final = (86_400, 1, 1e-3, 1e-6, 1e-9)
+_LIKELY_SECONDS: Final = range(631_152_000, 4_102_444_800)
+"""The years 1990 to 2099. In them, a number since 1970 fits only one unit."""
+_MOST_FIELDS: Final = 500
+
+
+class TextEdit(NamedTuple):
+    """A replacement for a part of an expression's text."""
+
+    begin: int
+    end: int
+    text: str
+    is_comparison: bool = False
+
+    def apply(self, expression: str) -> str:
+        """The edited expression. A comparison is put in parentheses unless nothing beside it binds more tightly."""
+        before, after = expression[: self.begin], expression[self.end :]
+        is_free = before.rstrip()[-1:] in "(&|?:," and after.lstrip()[:1] in ")&|?:,"
+        return before + (f"({self.text})" if self.is_comparison and not is_free else self.text) + after
+
+
+class TypedPart(NamedTuple):
+    """A part of an expression with its text and its types."""
+
+    syntax: Syntax
+    text: str
+    types: Types
+
+    @property
+    def kinds(self) -> set[type]:
+        """The kinds of its ordinary values, apart from null."""
+        return {one.kind for one in drop_rare(self.types)} - {type(None)}
+
+    def replace(self, text: str, *, is_comparison: bool = False) -> TextEdit:
+        """The edit that puts another text in its place."""
+        return TextEdit(self.syntax.begin, self.syntax.end, text, is_comparison)
+
+    def wrap(self, function: str) -> TextEdit:
+        """The edit that passes it to a function."""
+        return self.replace(f"{function}({self.text})")
+
+
+def quote(text: str) -> str:
+    """A string in CEL, preferably in single quotes, since shells have the whole expression in double ones."""
+    written = json.dumps(text, ensure_ascii=False)
+    return written if "'" in text else f"'{written[1:-1]}'"
+
+
+def find_nearest(word: str, names: Sequence[str]) -> str | None:
+    """The name that differs from a word only in case and separators, has it after a prefix, or looks most like it."""
+
+    def fold(name: str) -> str:
+        return re.sub(r"[\W_]", "", name.casefold())
+
+    by_folded = {fold(name): name for name in reversed(names[:_MOST_FIELDS])}
+    prefixed = [name for name in names if name.casefold().endswith(f"_{word.casefold()}")]
+    if fold(word) not in by_folded and len(prefixed) == 1:
+        return prefixed[0]
+    return next((by_folded[near] for near in get_close_matches(fold(word)[:100], by_folded, 1, 0.7)), None)
+
+
+def correct_field(key: TypedPart, name: str, maps: Types, *, follows_dot: bool) -> TextEdit | None:
+    """The field that was probably meant: one of a like name, or one of this name a level below, as in an envelope."""
+    fields = list(dict.fromkeys(field for one in maps for field in one.fields))
+    nearest = find_nearest(name, fields)
+    if follows_dot and nearest is None:
+        below = ((field, part) for one in maps for field in one.fields[:_MOST_FIELDS] for part in one.find_part(field))
+        parents = {field for field, part in below if name in part.fields}
+        nearest = f"{parents.pop()}.{name}" if len(parents) == 1 else None
+    if nearest is None or (follows_dot and not re.fullmatch(r"[A-Za-z_][\w.]*", nearest, re.ASCII)):
+        return None
+    return key.replace(nearest if follows_dot else quote(nearest))
+
+
+def correct_comparison(whole: TypedPart, sign: str, left: TypedPart, right: TypedPart) -> TextEdit | None:
+    """A change of one side of a comparison, after which the types of both fit."""
+    edits = (edit for pair in ((left, right), (right, left)) for edit in _list_corrections(whole, sign, *pair))
+    return next(edits, None)
+
+
+def _list_corrections(whole: TypedPart, sign: str, field: TypedPart, other: TypedPart) -> Iterator[TextEdit]:
+    is_equality, value = sign in ("==", "!=", "in"), other.syntax.value
+    if field.syntax.kind == "constant":
+        return
+    if field.kinds == {list} and sign in ("==", "!=") and list not in other.kinds:
+        yield whole.replace(f"{other.text} in {field.text}" if sign == "==" else f"!({other.text} in {field.text})")
+    elif field.kinds == {CelOptional}:
+        yield from [other.wrap("optional.of")] if is_equality else []
+    elif field.kinds == {str} and other.kinds == {datetime}:
+        yield field.wrap("timestamp")
+    elif field.kinds == {str} and other.kinds <= {int, float} and not is_equality:
+        yield field.wrap("double")  # as text, 9 would be above 10
+    elif field.syntax.name == "string" and isinstance(value, str) and other.syntax.kind == "constant":
+        yield field.replace(field.text.replace("string", "enumName", 1))
+    elif other.syntax.kind == "constant":
+        literals = (_convert_constant(value, other.text, one) for one in drop_rare(field.types))
+        yield from (other.replace(literal) for literal in literals if literal is not None)
+    elif field.kinds <= {int, float} and other.kinds == {str} and is_equality:
+        yield field.wrap("string")
+
+
+def _convert_constant(value: Any, written: str, wanted: ValueType) -> str | None:
+    """A constant of the wanted type that stands for the same as ``value``."""
+    text = value if isinstance(value, str) else written
+    names = wanted.names or (wanted.choices if wanted.kind is str else None)
+    if value is None or isinstance(value, bytes):
+        return written[1:] if wanted.kind is str and value is not None else None
+    if names and not (wanted.names and _NUMBER.fullmatch(text)):
+        return (nearest := find_nearest(text, names)) and quote(nearest)
+    if wanted.kind in (int, float) or wanted.names:
+        return _convert_number(text, wanted)
+    if wanted.kind is bool:
+        return {"true": "true", "1": "true", "false": "false", "0": "false"}.get(text.lower())
+    if wanted.kind is datetime:
+        return _convert_time(text)
+    if wanted.kind is timedelta:
+        if clock := _TIME_OF_DAY.fullmatch(text):
+            text = f"{int(clock[1])}h{int(clock[2])}m" + (f"{clock[3]}s" if clock[3] else "")
+        return f"duration({quote(text)})" if _DURATION.fullmatch(text) else None
+    if wanted.kind is bytes and isinstance(value, str):
+        return _convert_bytes(value)
+    return quote(text) if wanted.kind is str else None
+
+
+def _convert_number(text: str, wanted: ValueType) -> str | None:
+    if not _NUMBER.fullmatch(text):
+        return None
+    if may_be_equal((wanted,), make_constant_type(float(text))):
+        return text
+    return repr(round_to_float(float(text))) if wanted.kind is float else None
+
+
+def _convert_time(text: str) -> str | None:
+    """A timestamp from a date or time (in UTC unless it has a zone), or from a number since 1970 in any usual unit."""
+    time = None
+    if _NUMBER.fullmatch(text):
+        likely = (float(text) * unit for unit in _SECONDS_IN_UNITS if int(float(text) * unit) in _LIKELY_SECONDS)
+        time = next((_EPOCH + timedelta(seconds=seconds) for seconds in likely), None)
+    else:
+        with suppress(ValueError):
+            time = datetime.fromisoformat(text.upper())
+    if time is None:
+        return None
+    return f"timestamp('{time.replace(tzinfo=time.tzinfo or UTC).isoformat().replace('+00:00', 'Z')}')"
+
+
+def correct_time(call: TypedPart, text: str) -> TextEdit | None:
+    """A call of ``timestamp`` whose constant has a time and a zone."""
+    return call.replace(written) if call.syntax.name == "timestamp" and (written := _convert_time(text)) else None
+
+
+def _convert_bytes(text: str) -> str:
+    """Commands show bytes in Base64. Since many words are valid Base64, only a text with its signs counts as that."""
+    if re.search("[=+/]", text):
+        with suppress(ValueError):
+            return "b'" + "".join(f"\\x{byte:02x}" for byte in b64decode(text, validate=True)) + "'"
+    return f"b{quote(text)}"
+
+
+def correct_call(call: TypedPart, arguments: Sequence[TypedPart]) -> TextEdit | None:
+    """A conversion of one argument after which the function takes all, or ``in`` in place of ``contains``."""
+    name, first = call.syntax.name, arguments[0]
+    if name == "contains" and first.kinds <= {list, dict}:
+        return call.replace(f"{arguments[1].text} in {first.text}", is_comparison=True)
+    for place, argument in enumerate(arguments):
+        others = [one.types for one in arguments]
+        if argument.kinds == {str} and may_call(name, [*others[:place], (ValueType(datetime),), *others[place + 1 :]]):
+            return argument.wrap("timestamp")
+        is_scalar = argument.kinds.isdisjoint({str, list, dict, CelOptional})
+        if is_scalar and may_call(name, [*others[:place], STRING, *others[place + 1 :]]):
+            if argument.syntax.kind == "constant":
+                return argument.replace(quote(argument.text))
+            return argument.wrap("enumName" if any(one.names for one in argument.types) else "string")
+    return None

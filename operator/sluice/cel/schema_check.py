@@ -1,0 +1,186 @@
+"""Checks an expression against the schemas of the values that it will read, and words what it finds.
+
+A part whose result the schema fixes is refused. A part that is only likely to be a mistake gets a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from typing import Final, NamedTuple
+
+from sluice.api.choices import SchemaFormat
+from sluice.cel.expressions import VARIABLES
+from sluice.cel.parser import CelParser
+from sluice.cel.type_check import FixedResult, TypeFinding, find_path_types, find_type_mistakes
+from sluice.cel.type_rules import describe_types, drop_rare
+from sluice.schema.schema import Schema
+from sluice.schema.texts import SchemaText
+from sluice.schema.value_types import ANY, NULL, Types, find_value_types, unite
+from sluice.schema.versions import VersionFinder
+
+_MOST_FINDINGS: Final = 3
+_MOST_ROUNDS: Final = 4
+"""A corrected field may reveal a mistake in its comparison, or in the next step of its path."""
+_LONGEST_SHOWN: Final = 300
+_ID_KINDS: Final = {str, bytes, int, float, object}
+_UNVALIDATED: Final = "To find records that break the schema, put dyn() around the value, as in dyn(value).id"
+
+
+class ExpressionVerdict(NamedTuple):
+    """The reason to refuse an expression, and the warning about it; each is None if there is none."""
+
+    refusal: str | None = None
+    warning: str | None = None
+
+
+def is_plain_json(schema: Schema) -> bool:
+    """Whether expressions read a topic's values as any JSON, because records name no version of its JSON Schema."""
+    return schema.format == SchemaFormat.JSON_SCHEMA and not VersionFinder(schema).listed
+
+
+class ValueSchemas:
+    """The versions in whose shape an expression sees values, and the other versions of the same topics.
+
+    A version that is None stands for JSON without a schema. Versions are compiled only when they are needed.
+    """
+
+    def __init__(
+        self, seen: Sequence[SchemaText | None], others: Sequence[SchemaText] = (), *, is_unvalidated: bool = False
+    ) -> None:
+        self._seen, self._others = dict.fromkeys(seen), dict.fromkeys(others)
+        self.is_unvalidated = is_unvalidated
+        """Whether values are read as any JSON, so that some may break the schema."""
+
+    @classmethod
+    def of_current(cls, schemas: Sequence[Schema | None], *, is_for_ids: bool = False) -> ValueSchemas:
+        """For a selection, or for ids, which see each topic's values in the shape of its current version.
+
+        But JSON is read as it is, in the shape of any version, for ids and wherever records name no version.
+        """
+        known = [schema for schema in schemas if schema]
+        plain = [one for one in known if is_plain_json(one) or (is_for_ids and one.format == SchemaFormat.JSON_SCHEMA)]
+        return cls(
+            [
+                *(schema.text if schema else None for schema in schemas),
+                *(v.text for one in plain for v in one.versions),
+            ],
+            [version.text for one in known for version in one.versions],
+            is_unvalidated=bool(plain) and not is_for_ids,
+        )
+
+    @cached_property
+    def types(self) -> Types:
+        """The types of ``value``, which is null for a tombstone."""
+        return unite([*(find_value_types(text) if text else ANY for text in self._seen), NULL])
+
+    @cached_property
+    def other_types(self) -> list[Types]:
+        """The types of ``value`` in each other version."""
+        return [find_value_types(text) + NULL for text in self._others if text not in self._seen]
+
+
+_Find = Callable[[str, Types], list[TypeFinding]]
+
+
+def check_selection(text: str, schemas: ValueSchemas) -> ExpressionVerdict:
+    """Check an expression that selects records. One with invalid syntax has no findings: compiling it says why."""
+    return _judge(text, schemas, _find_in_selection, is_migration=False)
+
+
+def check_migration(text: str, schemas: ValueSchemas) -> ExpressionVerdict:
+    """Check the expression of a migration, which sees values in the shape of one version."""
+    return _judge(text, schemas, _find_in_migration, is_migration=True)
+
+
+def check_id_field(path: str, schemas: ValueSchemas) -> ExpressionVerdict:
+    """Check the path of a field by which records are recognised."""
+    return _judge(path, schemas, _find_in_path, is_migration=False)
+
+
+def _find_in_selection(text: str, value: Types) -> list[TypeFinding]:
+    return find_type_mistakes(text, CelParser(text, VARIABLES).tree, value, is_migration=False)
+
+
+def _find_in_migration(text: str, value: Types) -> list[TypeFinding]:
+    return find_type_mistakes(text, CelParser(text, VARIABLES).tree, value, is_migration=True)
+
+
+def _find_in_path(path: str, value: Types) -> list[TypeFinding]:
+    tree = CelParser(path, VARIABLES).tree
+    types, findings = find_path_types(path, tree, value)
+    if not findings and not any(one.kind in _ID_KINDS for one in drop_rare(types)):
+        why = f"{path} is {describe_types(types)}, but an id has to be a string, bytes or a whole number"
+        return [TypeFinding(tree, FixedResult.ERROR, why, is_decisive=True)]
+    return findings
+
+
+def _judge(text: str, schemas: ValueSchemas, find: _Find, *, is_migration: bool) -> ExpressionVerdict:
+    try:
+        findings = find(text, schemas.types)
+    except (ValueError, RecursionError):  # invalid syntax, or a chain of hundreds of operators
+        return ExpressionVerdict()
+    if any(one.result is not None for one in findings):
+        findings = _allow_for_other_versions(text, findings, schemas, find, is_migration=is_migration)
+    if refused := [one for one in findings if one.result is not None]:
+        refusal = _word(text, refused, schemas, find)
+        # Without the schema, the same finding would be about a variable of the record, whose type is certain.
+        if schemas.is_unvalidated and len(find(text, ANY)) < len(findings):
+            refusal += f". {_UNVALIDATED}"
+        return ExpressionVerdict(refusal=refusal)
+    return ExpressionVerdict(warning=_word(text, findings, schemas, find) if findings else None)
+
+
+def _allow_for_other_versions(
+    text: str, findings: list[TypeFinding], schemas: ValueSchemas, find: _Find, *, is_migration: bool
+) -> list[TypeFinding]:
+    """Only warn of what would be right for another version, unless it makes the whole expression useless.
+
+    One migration may be written for several versions, with a branch for each. A selection never sees another version's
+    shape, so only a field that it looks for in vain is tolerated.
+    """
+    elsewhere: set[tuple[int, int]] = set()
+    places = {(one.syntax.begin, one.syntax.end) for one in findings if is_migration or one.is_about_field}
+    for types in schemas.other_types if places else ():
+        there = [one.syntax for one in find(text, types) if one.result is not None]
+        # A mistake within a part hides those of the part itself.
+        elsewhere |= {at for at in places if not any(at[0] <= one.begin and one.end <= at[1] for one in there)}
+    shape = "the version that wrote it" if is_migration else "the current version"
+    note = f" (this fits another version of the schema, but a value has the shape of {shape})"
+    return [
+        one._replace(result=one.result if one.is_decisive else None, message=one.message + note)
+        if one.result is not None and (one.syntax.begin, one.syntax.end) in elsewhere
+        else one
+        for one in findings
+    ]
+
+
+def _word(text: str, findings: Sequence[TypeFinding], schemas: ValueSchemas, find: _Find) -> str:
+    messages = list(dict.fromkeys(one.message for one in findings))
+    more = [f"and there are {len(messages) - _MOST_FINDINGS} more"] if len(messages) > _MOST_FINDINGS + 1 else []
+    said = "; ".join([*messages[:_MOST_FINDINGS], *more] if more else messages)
+    corrected = correct_expression(text, findings, lambda other: find(other, schemas.types))
+    if corrected is not None and len(corrected) <= _LONGEST_SHOWN and "\n" not in corrected.strip():
+        return f"{said}. Did you mean: {corrected.strip()}"
+    edits = [one.edit for one in findings[:_MOST_FINDINGS] if one.edit and corrected is not None]
+    changes = ", and ".join(dict.fromkeys(f"{edit.text} in place of {text[edit.begin : edit.end]}" for edit in edits))
+    return f"{said}. Did you mean {changes}" if changes else said
+
+
+def correct_expression(
+    text: str, findings: Sequence[TypeFinding], find: Callable[[str], list[TypeFinding]]
+) -> str | None:
+    """The expression with the findings' edits, if nothing is refused then, and the edits bring no new warning."""
+    known = {one.message for one in find(text) if one.result is None} - {one.message for one in findings}
+    for _ in range(_MOST_ROUNDS):
+        edits, limit = sorted({one.edit for one in findings if one.edit}, reverse=True), len(text)
+        for edit in edits:
+            if edit.end <= limit:  # an edit that overlaps another is made in the next round
+                text, limit = edit.apply(text), edit.begin
+        try:
+            findings = [one for one in find(text) if one.message not in known]
+        except (ValueError, RecursionError):
+            return None
+        if not edits or not findings:
+            return text if edits else None
+    return None

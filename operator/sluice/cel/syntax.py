@@ -1,0 +1,40 @@
+"""The syntax tree of a CEL expression, for checks that are made before any record is read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Literal, NamedTuple
+
+SyntaxKind = Literal["constant", "variable", "lookup", "call", "operator", "macro", "list", "map"]
+
+
+class Syntax(NamedTuple):
+    """A part of an expression, which stands from ``begin`` to ``end`` in its text, without parentheses around it.
+
+    ========  ============================  ===========================================  ===================
+    kind      name                          parts                                        value
+    ========  ============================  ===========================================  ===================
+    constant                                                                             the constant
+    variable  its name
+    lookup    ``.`` or ``[``                the map or list, and the key                 whether it has a ?
+    call      the function, ``!`` or ``-``  the arguments; a receiver is the first
+    operator  its sign, or ``?:``           the operands
+    macro     such as ``exists``            the list or map, and one or two expressions  its variable's name
+    list                                    the items                                    whether one has a ?
+    map                                     each key, and then its value                 whether one has a ?
+    ========  ============================  ===========================================  ===================
+    """
+
+    kind: SyntaxKind
+    name: str
+    parts: tuple[Syntax, ...]
+    begin: int
+    end: int
+    value: Any = None
+
+    def walk(self) -> Iterator[Syntax]:
+        """This part, and all parts within it."""
+        todo = [self]
+        while todo:
+            yield (part := todo.pop())
+            todo += reversed(part.parts)

@@ -1,0 +1,331 @@
+"""Finds the parts of an expression whose result the types of its variables decide, whatever the record.
+
+Each part gets the types that its value may have, from the leaves up. Where they are unknown, nothing is reported. A
+mistaken part counts as unknown too, so that one mistake is reported once.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from enum import Enum
+from typing import Final, NamedTuple
+
+from sluice.cel import corrections
+from sluice.cel import type_rules as rules
+from sluice.cel.corrections import TextEdit, TypedPart
+from sluice.cel.operations import FUNCTIONS, CelOptional
+from sluice.cel.syntax import Syntax
+from sluice.schema.value_types import ANY, BOOL, INT, NULL, Types, ValueType, is_unknown, make_list_type, unite
+
+_ORDERS: Final = ("<", "<=", ">", ">=")
+
+
+class FixedResult(Enum):
+    """All that a part of an expression can result in, apart from an error. The values are words for messages."""
+
+    FALSE = "is never true"
+    TRUE = "is never false"
+    ERROR = "fails for every record"
+    ABSENT = "never has a value"
+    UNMATCHED = "never matches"
+    """Of an item in the list after ``in``."""
+
+
+class _Need(Enum):
+    """The result that a part needs, if the whole expression is to select a record or to migrate it."""
+
+    TRUE = 1
+    VALUE = 2
+    NOTHING = 3
+
+
+class TypeFinding(NamedTuple):
+    """A part of an expression that has a fixed ``result``; without one, a part that is only likely to be a mistake.
+
+    ``is_decisive``: it keeps the whole expression from selecting, or migrating, any record.
+    """
+
+    syntax: Syntax
+    result: FixedResult | None
+    message: str
+    edit: TextEdit | None = None
+    is_decisive: bool = False
+    is_about_field: bool = False
+
+
+def find_type_mistakes(text: str, tree: Syntax, value: Types, *, is_migration: bool) -> list[TypeFinding]:
+    """The findings about an expression, in which ``value`` has these types."""
+    checker = _TypeChecker(text, tree)
+    scope = {**rules.make_variable_types(is_migration=is_migration), "value": value}
+    if is_migration:
+        checker.visit(tree, scope, _Need.VALUE)
+    else:
+        checker.visit_condition(tree, scope, _Need.TRUE)
+    return checker.findings
+
+
+def find_path_types(text: str, tree: Syntax, value: Types) -> tuple[Types, list[TypeFinding]]:
+    """The types of the field at a path such as ``value.order.id``, and the findings about the path."""
+    checker = _TypeChecker(text, tree)
+    return checker.visit(tree, {"value": value}, _Need.VALUE).types, checker.findings
+
+
+_Scope = Mapping[str, Types]
+
+
+class _TypeChecker:
+    def __init__(self, text: str, tree: Syntax) -> None:
+        self.findings: list[TypeFinding] = []
+        self._text = text
+        self._uses = Counter(self._get_text(one) for one in tree.walk() if one.kind in ("lookup", "variable"))
+        # Whoever asks for a part's type expects several, and may have a branch for each.
+        calls = (one for one in tree.walk() if one.kind == "call" and one.name == "type")
+        self._probed = {self._get_text(part) for call in calls for part in call.parts}
+
+    def _get_text(self, syntax: Syntax) -> str:
+        return self._text[syntax.begin : syntax.end]
+
+    def _report(
+        self, node: Syntax, need: _Need, result: FixedResult, why: str, edit: TextEdit | None = None, **more: bool
+    ) -> None:
+        is_decisive = need is not _Need.NOTHING if result is FixedResult.ERROR else False
+        is_decisive |= need is _Need.TRUE and result is FixedResult.FALSE
+        message = f"{self._get_text(node)} {result.value}, because {why}"
+        self.findings.append(TypeFinding(node, result, message, edit, is_decisive, **more))
+
+    def _doubt(self, node: Syntax, message: str, edit: TextEdit | None = None) -> None:
+        self.findings.append(TypeFinding(node, None, f"{self._get_text(node)} {message}", edit))
+
+    def _make_part(self, node: Syntax, types: Types = ANY) -> TypedPart:
+        return TypedPart(node, self._get_text(node), types)
+
+    def visit(self, node: Syntax, scope: _Scope, need: _Need) -> TypedPart:
+        visitors: dict[str, Callable[[Syntax, _Scope, _Need], Types]] = {
+            "constant": lambda *_: rules.make_constant_type(node.value),
+            "variable": lambda *_: scope.get(node.name, ANY),
+            "lookup": self._visit_lookup,
+            "call": self._visit_call,
+            "operator": self._visit_operator,
+            "macro": self._visit_macro,
+        }
+        types = visitors.get(node.kind, self._visit_collection)(node, scope, need)
+        return self._make_part(node, types if types and self._get_text(node) not in self._probed else ANY)
+
+    def _visit_all(self, nodes: Sequence[Syntax], scope: _Scope, need: _Need) -> list[TypedPart]:
+        """Visit the operands of an operation that fails if one of them does."""
+        return [self.visit(one, scope, _Need.NOTHING if need is _Need.NOTHING else _Need.VALUE) for one in nodes]
+
+    def visit_condition(self, node: Syntax, scope: _Scope, need: _Need) -> None:
+        part = self.visit(node, scope, need)
+        if part.kinds.isdisjoint({bool, object}):
+            self._report(node, need, FixedResult.ERROR, f"it is {rules.describe_types(part.types)}, not a condition")
+
+    def _visit_collection(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
+        parts = self._visit_all(node.parts, scope, need)
+        if node.kind == "map":
+            return (ValueType(dict, key_kind=object),)
+        return make_list_type(ANY if node.value else unite(part.types for part in parts) or ANY)
+
+    def _visit_lookup(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
+        parent, key = self._visit_all(node.parts, scope, need)
+        is_optional = node.value or parent.kinds == {CelOptional}
+        result = FixedResult.ABSENT if is_optional else FixedResult.ERROR
+        found = self._look_up(node, need, result, parent, key, follows_dot=node.name == ".")
+        return rules.make_optional_type(found) if is_optional else found
+
+    def _look_up(
+        self, node: Syntax, need: _Need, result: FixedResult, parent: TypedPart, key: TypedPart, *, follows_dot: bool
+    ) -> Types:
+        """The types of what ``parent`` has under ``key``. If it has nothing there, ``node`` has this ``result``."""
+        within = parent.types
+        if parent.kinds == {CelOptional}:
+            within = unite(one.find_part(None) for one in within)
+        if any(one.kind in (object, CelOptional) for one in within):
+            return ANY
+        name = key.syntax.value if key.syntax.kind == "constant" and isinstance(key.syntax.value, str) else None
+        containers = [one for one in within if one.kind in (dict, list)]
+        fitting = tuple(one for one in containers if rules.may_be_equal(key.types, _get_key_types(one)))
+        found = unite(one.find_part(name if one.kind is dict else None) for one in fitting)
+        fields = list(dict.fromkeys(field for one in fitting for field in one.fields))
+        if name is not None and fitting and name not in fields and (not found or (fields and is_unknown(found))):
+            edit = corrections.correct_field(key, name, fitting, follows_dot=follows_dot)
+            if found:
+                self._doubt(node, f"uses a field that the schema doesn't declare: it has {_list(fields)}", edit)
+            else:
+                why = f"{parent.text} has no field {name}: it has {_list(fields)}"
+                self._report(node, need, result, why, edit, is_about_field=True)
+        elif not fitting:
+            why = f"{parent.text} is {rules.describe_types(within)}"
+            if any(one.kind is list for one in containers) and name is not None:
+                why += f": test its items, as in {parent.text}.exists(item, has(item.{name}))"
+            elif containers:
+                why += f" whose keys are {rules.describe_kinds(_get_key_types(containers[0]))} each"
+            keys = self._make_part(node, _get_key_types(containers[0])) if containers and not follows_dot else None
+            self._report(node, need, result, why, keys and corrections.correct_comparison(keys, "in", keys, key))
+        return found or ANY
+
+    def _visit_call(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
+        if node.name == "has" or (node.name == "!" and node.parts[0][:2] == ("call", "has")):
+            return self._visit_has(node, scope, need)
+        if node.name in ("or", "orValue") and len(node.parts) == 2:
+            (first,) = self._visit_all(node.parts[:1], scope, need)
+            otherwise = self.visit(node.parts[1], scope, _Need.NOTHING)
+            if node.name == "or" or first.kinds != {CelOptional}:
+                return ANY
+            return unite([*(one.find_part(None) for one in first.types), otherwise.types])
+        arguments = self._visit_all(node.parts, scope, need)
+        types, whole = [one.types for one in arguments], self._make_part(node)
+        if not rules.may_call(node.name, types):
+            why = _describe_operands(*arguments)
+            self._report(node, need, FixedResult.ERROR, why, corrections.correct_call(whole, arguments))
+        elif node.name in ("timestamp", "duration") and [part.kind for part in node.parts] == ["constant"]:
+            self._check_time(whole, node.parts[0].value, need)
+        return rules.find_call_result(node.name, types)
+
+    def _check_time(self, call: TypedPart, text: object, need: _Need) -> None:
+        try:
+            if isinstance(text, str):
+                FUNCTIONS[call.syntax.name][str,](text)
+        except (ValueError, OverflowError):
+            form = "2026-11-01T08:00:00Z, with a zone" if call.syntax.name == "timestamp" else "90s or 1h30m"
+            why = f"a {call.syntax.name} is written like {form}"
+            self._report(call.syntax, need, FixedResult.ERROR, why, corrections.correct_time(call, str(text)))
+
+    def _visit_has(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
+        """``node`` is a call of ``has``, or its negation."""
+        is_negated = node.name == "!"
+        call = node.parts[0] if is_negated else node
+        field = call.parts[0]
+        parent, key = self._visit_all(field.parts, scope, need)
+        inner_need = _Need.NOTHING if is_negated else need
+        found = self._look_up(call, inner_need, FixedResult.FALSE, parent, key, follows_dot=True)
+        maps = [one for one in parent.types if one.kind is dict]
+        if parent.kinds == {dict} and all(key.syntax.value in one.always_set for one in maps):
+            text, is_nullable = self._get_text(field), rules.may_be_equal(found, NULL)
+            why = f"the field is there even if it is {'null' if is_nullable else 'empty or zero'}"
+            edit = self._make_part(node).replace(f"{text} {'==' if is_negated else '!='} null", is_comparison=True)
+            result = FixedResult.FALSE if is_negated else FixedResult.TRUE
+            self._judge_presence_test(node, need, result, text, why, edit if is_nullable else None)
+        return BOOL
+
+    def _judge_presence_test(
+        self, node: Syntax, need: _Need, result: FixedResult, field: str, why: str, edit: TextEdit | None
+    ) -> None:
+        """A needless test for a missing field or null does no harm where it only guards another use of the field."""
+        if result is FixedResult.FALSE and need is _Need.TRUE:
+            self._report(node, need, result, why, edit)
+        elif self._uses[field] < 2:
+            self._doubt(node, f"{result.value}, because {why}", edit)
+
+    def _visit_macro(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
+        (source,) = self._visit_all(node.parts[:1], scope, need)
+        if source.kinds.isdisjoint({list, dict, object}):
+            self._report(node, need, FixedResult.ERROR, f"{_describe_operands(source)}, not a list or a map")
+        inner = {**scope, node.value: _find_members(source.types)}
+        conditions = node.parts[1:-1] if node.name == "map" else node.parts[1:]
+        for condition in conditions:
+            self.visit_condition(condition, inner, _Need.NOTHING)
+        if node.name == "map":
+            return make_list_type(self.visit(node.parts[-1], inner, _Need.NOTHING).types)
+        return make_list_type(inner[node.value]) if node.name == "filter" else BOOL
+
+    def _visit_operator(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
+        sign = node.name
+        if sign == "?:":
+            self.visit_condition(node.parts[0], scope, _Need.NOTHING if need is _Need.NOTHING else _Need.VALUE)
+            return unite([self.visit(branch, scope, _Need.NOTHING).types for branch in node.parts[1:]])
+        if sign in ("&&", "||"):  # one operand that decides hides the errors of the others
+            for operand in node.parts:
+                self.visit_condition(operand, scope, need if (sign, need) == ("&&", _Need.TRUE) else _Need.NOTHING)
+            return BOOL
+        left, right = self._visit_all(node.parts, scope, need)
+        if sign == "in":
+            self._check_membership(node, need, left, right)
+        elif sign in ("==", "!="):
+            self._check_equality(node, need, left, right)
+        elif sign in _ORDERS:
+            self._check_order(node, need, left, right)
+        elif not (result := rules.find_arithmetic_result(sign, left.types, right.types)):
+            self._report(node, need, FixedResult.ERROR, _describe_operands(left, right))
+            return ANY
+        else:
+            return result
+        return BOOL
+
+    def _check_equality(self, node: Syntax, need: _Need, left: TypedPart, right: TypedPart) -> None:
+        # Two constants, as in 1 == 2, switch a part off on purpose.
+        if rules.may_be_equal(left.types, right.types) or left.syntax.kind == right.syntax.kind == "constant":
+            return
+        result, whole = FixedResult.FALSE if node.name == "==" else FixedResult.TRUE, self._make_part(node)
+        if NULL in (left.types, right.types):
+            field = right if left.types == NULL else left
+            why = f"{_describe_operands(field)}, and never null"
+            test = whole.replace(f"{'!' * (node.name == '==')}has({field.text})")
+            edit = test if field.syntax[:2] == ("lookup", ".") else None
+            self._judge_presence_test(node, need, result, field.text, why, edit)
+        else:
+            edit = corrections.correct_comparison(whole, node.name, left, right)
+            self._report(node, need, result, _describe_operands(left, right), edit)
+
+    def _check_order(self, node: Syntax, need: _Need, left: TypedPart, right: TypedPart) -> None:
+        if not rules.may_be_ordered(rules.drop_rare(left.types), rules.drop_rare(right.types)):
+            why = _describe_operands(left, right)
+            edit = corrections.correct_comparison(self._make_part(node), node.name, left, right)
+            if rules.may_be_ordered(left.types, right.types):
+                self._doubt(node, f"fails for all ordinary records, because {why}", edit)
+            else:
+                self._report(node, need, FixedResult.ERROR, why, edit)
+            return
+        for enum, other in ((left, right), (right, left)):
+            names = next((one.names for one in enum.types if one.kind is str and one.names), ())
+            if names and other.kinds == {str} and other.syntax.kind == "constant":
+                edit = other.replace(str(names.index(other.syntax.value))) if other.syntax.value in names else None
+                self._doubt(node, "compares alphabetically, and not by the order of the enum's names", edit)
+
+    def _check_membership(self, node: Syntax, need: _Need, item: TypedPart, among: TypedPart) -> None:
+        whole = self._make_part(node)
+        if among.kinds.isdisjoint({list, dict, object}):
+            edit = whole.replace(f"{among.text}.contains({item.text})") if among.kinds == {str} else None
+            self._report(node, need, FixedResult.ERROR, f"{_describe_operands(among)}, not a list or a map", edit)
+        elif among.kinds == {dict}:
+            self._look_up(node, need, FixedResult.FALSE, among, item, follows_dot=False)
+        elif among.syntax.kind == "list" and all(one.kind == "constant" for one in among.syntax.parts):
+            for one in among.syntax.parts if item.syntax.kind != "constant" else ():
+                entry = self._make_part(one, rules.make_constant_type(one.value))
+                if one.value is not None and not rules.may_be_equal(item.types, entry.types):
+                    edit = corrections.correct_comparison(whole, "in", item, entry)
+                    self._report(one, need, FixedResult.UNMATCHED, _describe_operands(item, entry), edit)
+        elif not rules.may_be_equal(item.types, members := _find_members(among.types)):
+            each = TypedPart(among.syntax, f"each item of {among.text}", members)
+            edit = corrections.correct_comparison(whole, "in", each, item) if item.syntax.kind == "constant" else None
+            self._report(node, need, FixedResult.FALSE, _describe_operands(each, item), edit)
+
+
+def _get_key_types(container: ValueType) -> Types:
+    return INT if container.kind is list else (ValueType(container.key_kind),)
+
+
+def _find_members(types: Types) -> Types:
+    """The types of the items of lists and the keys of maps, which macros and ``in`` go through."""
+    members = (
+        one.find_part(None) if one.kind in (list, object) else _get_key_types(one)
+        for one in types
+        if one.kind in (list, dict, object)
+    )
+    return unite(members) or ANY
+
+
+def _list(fields: Sequence[str]) -> str:
+    return rules.list_names(fields) or "none"
+
+
+def _describe_operands(*operands: TypedPart) -> str:
+    """Such as "value.id is a string, and 17 is a number". A constant is left out if only its value is wrong."""
+    varying = [one for one in operands if one.syntax.kind != "constant"]
+    kinds = {kind for one in varying for kind in one.kinds}
+    kinds |= {int, float} if kinds & {int, float} else set()
+    kinds |= {int, str} if any(alternative.names for one in varying for alternative in one.types) else set()
+    described = [f"{one.text} is {rules.describe_types(one.types)}" for one in varying]
+    constants = (one for one in operands if one.syntax.kind == "constant" and not one.kinds & kinds)
+    return ", and ".join([*described, *(f"{one.text} is {rules.describe_kinds(one.types)}" for one in constants)])

@@ -1,0 +1,204 @@
+"""The types that CEL's operators and functions take and return.
+
+The evaluator is asked wherever that is possible, with a sample of each type, so that its rules stand in one place.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
+from functools import cache
+from itertools import product
+from typing import Any, Final
+
+from sluice.cel.operations import FUNCTIONS, MOST_STEPS, OPERATORS, STEPS_LEFT, CelOptional, NotEvaluatedError
+from sluice.schema.compiled import ExactValue
+from sluice.schema.value_types import (
+    ANY,
+    BOOL,
+    BYTES,
+    DOUBLE,
+    INT,
+    NULL,
+    NUMBER,
+    STRING,
+    Types,
+    ValueType,
+    is_unknown,
+    make_list_type,
+    make_map_type,
+    unite,
+)
+
+TIMESTAMP: Final[Types] = (ValueType(datetime),)
+_SCALARS: Final = (1, 1.0, "a", b"a", True, None, datetime(2000, 1, 1, tzinfo=UTC), timedelta(1), CelOptional())
+_SAMPLES: Final[dict[type, Any]] = {**{type(sample): sample for sample in _SCALARS}, list: [], dict: {}}
+_WORDS: Final[dict[type, str]] = {
+    int: "a number",
+    float: "a number",
+    str: "a string",
+    bytes: "bytes",
+    bool: "a boolean",
+    type(None): "null",
+    datetime: "a timestamp",
+    timedelta: "a duration",
+    list: "a list",
+    dict: "a map",
+    CelOptional: "an optional value",
+    object: "any value",
+}
+_RESULTS: Final[dict[str, Types]] = {
+    **dict.fromkeys(("!", "bool", "contains", "startsWith", "endsWith", "matches", "hasValue"), BOOL),
+    **dict.fromkeys(("size", "int", "uint", "indexOf", "lastIndexOf"), INT),
+    **dict.fromkeys((name for name in FUNCTIONS if name.startswith("get")), INT),
+    **dict.fromkeys(("string", "lowerAscii", "upperAscii", "trim", "replace", "join", "substring"), STRING),
+    **dict.fromkeys(("charAt", "enumName"), STRING),
+    **dict.fromkeys(("-", "sum"), NUMBER),
+    "double": DOUBLE,
+    "bytes": BYTES,
+    "timestamp": TIMESTAMP,
+    "duration": (ValueType(timedelta),),
+    "split": make_list_type(STRING),
+}
+"""The result of any other function is unknown. That is the purpose of ``dyn``."""
+_ENUM_DIGITS: Final[Types] = (
+    ValueType(str, allows=lambda text: text.removeprefix("-").isdigit(), words="an enum's number as a string"),
+)
+_MOST_NAMES: Final = 12
+
+
+def make_variable_types(*, is_migration: bool) -> dict[str, Types]:
+    """The types of a record's variables, apart from ``value``. In a migration, what isn't UTF-8 stays bytes."""
+    text = (*STRING, ValueType(bytes, is_rare=True)) if is_migration else STRING
+    return {
+        "valueText": text,
+        "key": text + NULL,
+        "headers": make_map_type(text),
+        "timestamp": TIMESTAMP,
+        **dict.fromkeys(("keyHex", "valueHex"), STRING + NULL),
+        "headersHex": make_map_type(make_list_type(STRING + NULL)),
+        **dict.fromkeys(("offset", "partition"), INT),
+        **dict.fromkeys(("schemaId", "schemaVersion"), INT + NULL),
+    }
+
+
+def make_constant_type(value: Any) -> Types:
+    """The type that has only this value."""
+    kind = next((kind for kind in (bool, int, float, str, bytes) if isinstance(value, kind)), None)
+    return NULL if value is None else ANY if kind is None else (ValueType(kind, choices=(value,)),)
+
+
+def make_optional_type(inner: Types) -> Types:
+    """The type of ``a.?b``, in which null counts as absent."""
+    present = tuple(one for one in inner if one.kind is not type(None)) or ANY
+    return (ValueType(CelOptional, find_part=lambda _: present),)
+
+
+@cache
+def _apply_to_samples(sign: str, left: type, right: type) -> Any:
+    """An operator's result for values of these kinds; None if it doesn't take them."""
+    try:
+        return OPERATORS[sign]({STEPS_LEFT: MOST_STEPS}, _SAMPLES[left], _SAMPLES[right])
+    except NotEvaluatedError:
+        return None
+
+
+def _add_enum_forms(types: Types) -> Iterator[ValueType]:
+    """The types, and for an enum also the other of its two forms: names or numbers."""
+    for one in types:
+        yield one
+        if one.names and one.kind is int:
+            yield ValueType(str, choices=one.names)
+        elif one.names:
+            yield ValueType(int, choices=tuple(range(len(one.names))))
+
+
+def _may_have_same_value(left: ValueType, right: ValueType) -> bool:
+    if left.choices is not None and right.choices is not None:
+        # CEL compares a whole number with a double as doubles.
+        first, second = ({float(v) if one.kind is int else v for v in one.choices or ()} for one in (left, right))
+        return not first.isdisjoint(second)
+    few, other = (left, right) if left.choices is not None else (right, left)
+    return few.choices is None or any(map(other.allows, few.choices))
+
+
+def may_be_equal(left: Types, right: Types) -> bool:
+    """Whether ``==`` can be true for values of these types."""
+    return is_unknown(left + right) or any(
+        _apply_to_samples("==", a.kind, b.kind) and _may_have_same_value(a, b)
+        for a, b in product(_add_enum_forms(left), _add_enum_forms(right))
+    )
+
+
+def may_be_ordered(left: Types, right: Types) -> bool:
+    """Whether ``<`` can have a result for values of these types."""
+
+    def is_ordered(a: ValueType, b: ValueType) -> bool:
+        if a.names and a.kind is int and b.kind is str:  # by the number of that name
+            return may_be_equal((a,), (b,))
+        return bool(a.names and b.kind in (int, float)) or _apply_to_samples("<", a.kind, b.kind) is not None
+
+    return is_unknown(left + right) or any(is_ordered(a, b) or is_ordered(b, a) for a, b in product(left, right))
+
+
+def find_arithmetic_result(sign: str, left: Types, right: Types) -> Types:
+    """The types of an arithmetic operator's result; empty if it takes none of these types."""
+    if is_unknown(left + right):
+        return ANY
+    kinds = {type(_apply_to_samples(sign, a.kind, b.kind)) for a, b in product(left, right)}
+    # JSON's whole numbers may be doubles, such as 2.0.
+    return unite(
+        NUMBER if kind in (int, float) else (ValueType(kind),) for kind in _SAMPLES if kind in kinds - {type(None)}
+    )
+
+
+def may_call(name: str, arguments: Sequence[Types]) -> bool:
+    """Whether a function can take arguments of these types. The parser reports functions that don't exist."""
+    overloads = [kinds for kinds in FUNCTIONS.get(name, ()) if len(kinds) == len(arguments)]
+    if not overloads or (ExactValue,) in overloads:  # a conversion, which takes more in a migration
+        return True
+
+    def takes(wanted: type, given: Types) -> bool:
+        return any(issubclass(wanted, one.kind) and (wanted, one.kind) != (bool, int) for one in given)
+
+    return any(all(map(takes, kinds, arguments)) for kinds in overloads)
+
+
+def find_call_result(name: str, arguments: Sequence[Types]) -> Types:
+    """The types of a function's result."""
+    given = [one for types in arguments[:1] for one in types if one.kind is not type(None)]
+    if given and all(one.names for one in given):
+        if name == "enumName":
+            return tuple(ValueType(str, choices=one.names) for one in given)
+        if name == "string" and all(one.kind is int for one in given):
+            return _ENUM_DIGITS
+    return _RESULTS.get(name, ANY)
+
+
+def drop_rare(types: Types) -> Types:
+    """The types that ordinary values have."""
+    return tuple(one for one in types if not one.is_rare)
+
+
+def list_names(names: Sequence[str]) -> str:
+    """Join the first few names with commas, and count the rest."""
+    more = len(names) - _MOST_NAMES
+    return ", ".join(names[:_MOST_NAMES]) + (f" and {more} more" if more > 0 else "")
+
+
+def describe_kinds(types: Types) -> str:
+    """The kinds of types in words, such as "a string or null"."""
+    return " or ".join(dict.fromkeys(_WORDS[one.kind] for one in drop_rare(types)))
+
+
+def describe_types(types: Types) -> str:
+    """Types in words, with the names of enums."""
+
+    def describe(one: ValueType) -> str:
+        if one.names:
+            return f"an enum with the names {list_names(one.names)}"
+        if one.choices and one.kind is str:
+            return "one of " * (len(one.choices) > 1) + list_names([repr(choice) for choice in one.choices])
+        return one.words or _WORDS[one.kind]
+
+    return " or ".join(dict.fromkeys(map(describe, sorted(drop_rare(types), key=lambda one: one.kind is type(None)))))

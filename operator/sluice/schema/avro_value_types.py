@@ -1,0 +1,79 @@
+"""The types of the values that `avro_decoding` returns."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.schema.avro import AvroSchema
+from sluice.schema.avro_types import AvroType
+from sluice.schema.value_types import (
+    ANY,
+    BOOL,
+    BYTES,
+    DOUBLE,
+    FLOAT,
+    INT,
+    NULL,
+    STRING,
+    Types,
+    ValueType,
+    make_list_type,
+    make_map_type,
+    unite,
+)
+
+_BY_KIND: Final = {
+    "null": NULL,
+    "boolean": BOOL,
+    "int": INT,
+    "long": INT,
+    "float": FLOAT,
+    "double": DOUBLE,
+    "string": STRING,
+    "bytes": BYTES,
+    "fixed": BYTES,
+}
+_FIRST_SECOND: Final = -62_135_596_800
+_LAST_SECOND: Final = 253_402_300_799
+"""Of the years 1 to 9999, since 1970."""
+
+
+def describe_values(schema: AvroSchema) -> Types:
+    """The types of a schema's values."""
+    return _describe(schema.root)
+
+
+def _describe(of: AvroType) -> Types:
+    if of.logical:
+        return _describe_logical(of)
+    match of.kind:
+        case "union":
+            return unite(map(_describe, of.parts)) or ANY
+        case "array":
+            return make_list_type(_describe(of.parts[0]))
+        case "map":
+            return make_map_type(_describe(of.parts[0]))
+        case "enum":
+            return (ValueType(str, choices=tuple(of.symbols), names=tuple(of.symbols)),)
+        case "record":
+            fields = {one.name: one.type for one in of.fields}
+
+            def find_part(name: str | None) -> Types:
+                return ANY if name is None else _describe(fields[name]) if name in fields else ()
+
+            return (ValueType(dict, fields=tuple(fields), always_set=frozenset(fields), find_part=find_part),)
+    return _BY_KIND[of.kind]
+
+
+def _describe_logical(of: AvroType) -> Types:
+    if of.logical in ("uuid", "decimal"):
+        return STRING if of.logical == "uuid" else DOUBLE
+    if of.day:
+        return (ValueType(timedelta),)
+    if of.logical != "date" and "timestamp" not in of.logical:
+        return ANY
+    seconds = 86_400 if of.logical == "date" else 1 / of.per_second
+    # A time beyond the years that a timestamp has is read as its number.
+    beyond = ValueType(int, allows=lambda count: not _FIRST_SECOND < count * seconds < _LAST_SECOND, is_rare=True)
+    return (ValueType(datetime),) if of.logical.endswith("nanos") else (ValueType(datetime), beyond)

@@ -1,0 +1,124 @@
+"""The types of the values that a JSON Schema allows, read from its formula, which has resolved drafts and references.
+
+A condition that isn't looked at here, such as ``not`` or ``minimum``, allows everything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from jsonschema_rs import ReferencingError
+
+from sluice.schema.json_formulas import (
+    KINDS,
+    NUMBERS,
+    Formula,
+    FormulaBuilder,
+    Formulas,
+    OpaqueKeywordError,
+    UndecidedError,
+    find_kind,
+)
+from sluice.schema.json_schema import JsonSchema
+from sluice.schema.value_types import ANY, BOOL, INT, NULL, NUMBER, Types, ValueType
+
+_BOTH: Final = ("all", "ref")
+_EITHER: Final = ("any", "one")
+_TOO_COMPLEX: Final = (UndecidedError, OpaqueKeywordError, RecursionError)
+_Allowed = frozenset[str] | None
+"""None allows everything."""
+
+
+def describe_values(schema: JsonSchema) -> Types:
+    """The types of a schema's valid values."""
+    formulas = Formulas()
+    try:
+        builder = FormulaBuilder(formulas, of_writer=False, checks_formats=False)
+        return _describe(formulas, builder.build(schema.root.contents, schema.root))
+    except (*_TOO_COMPLEX, ReferencingError):
+        return ANY
+
+
+def _describe(formulas: Formulas, formula: Formula) -> Types:
+    kinds, fields = _find_allowed(formula, _read_kinds, {}), _list_fields(formula)
+    if kinds is None and not fields:
+        return ANY
+    kinds = frozenset(KINDS) if kinds is None else kinds
+
+    def find_part(kind: str, name: str | None) -> Types:
+        try:
+            return _describe(formulas, _project(formulas, formula, kind, name, {}))
+        except _TOO_COMPLEX:
+            return ANY
+
+    strings = _find_allowed(formula, _read_strings, {})
+    by_kind: dict[str, Types] = {
+        "object": (ValueType(dict, fields=fields, find_part=lambda name: find_part("object", name)),),
+        "array": (ValueType(list, find_part=lambda _: find_part("array", None)),),
+        "string": (ValueType(str, choices=None if strings is None else tuple(sorted(strings))),),
+        "boolean": BOOL,
+        "null": NULL,
+    }
+    numbers = NUMBER if "fraction" in kinds else () if kinds.isdisjoint(NUMBERS) else INT
+    return (*numbers, *(one for kind, types in by_kind.items() if kind in kinds for one in types))
+
+
+def _read_kinds(formula: Formula) -> _Allowed:
+    if formula.op == "enum":
+        kinds = frozenset(map(find_kind, formula.arg.values()))
+        return kinds if kinds.isdisjoint(("integer", "whole")) else kinds | {"integer", "whole"}  # 1 equals 1.0
+    return formula.arg if formula.op == "type" else None
+
+
+def _read_strings(formula: Formula) -> _Allowed:
+    if formula.op == "enum":
+        return frozenset(value for value in formula.arg.values() if isinstance(value, str))
+    return frozenset() if formula.op == "type" and "string" not in formula.arg else None
+
+
+def _find_allowed(formula: Formula, read: Callable[[Formula], _Allowed], known: dict[Formula, _Allowed]) -> _Allowed:
+    """The intersection or union of what ``read`` finds in the simple conditions of a formula."""
+    if formula not in known:
+        known[formula] = None  # for a reference to itself
+        if formula.op in _BOTH or formula.op in _EITHER:
+            parts = [_find_allowed(part, read, known) for part in formula.parts]
+            limits = [part for part in parts if part is not None]
+            if formula.op in _BOTH and limits:
+                known[formula] = frozenset.intersection(*limits)
+            elif formula.op in _EITHER and len(limits) == len(parts):
+                known[formula] = frozenset[str]().union(*limits)
+        else:
+            known[formula] = read(formula)
+    return known[formula]
+
+
+def _project(formulas: Formulas, formula: Formula, kind: str, name: str | None, known: dict[Any, Formula]) -> Formula:
+    """The conditions on a part of a value of this kind: on its property ``name``, or on each of its items."""
+    if formula not in known:
+        known[formula] = formulas.make("all")
+        if formula.op in _BOTH or formula.op in _EITHER:
+            parts = [_project(formulas, part, kind, name, known) for part in formula.parts]
+            known[formula] = formulas.make("all" if formula.op in _BOTH else "any", parts=parts)
+        elif kind not in (_read_kinds(formula) or KINDS):
+            known[formula] = formulas.make("any")
+        elif kind in formula.kinds and _applies_to(formulas, formula, name):
+            known[formula] = formula.parts[-1]
+    return known[formula]
+
+
+def _applies_to(formulas: Formulas, formula: Formula, name: str | None) -> bool:
+    if formula.op == "properties":
+        # Whether a name has a format depends on spec.schema.checkFormats, which isn't applied here.
+        return name is not None and formula.arg != "names" and formulas.holds(formula.parts[0], name)
+    return (formula.op, formula.arg) in (("property", name), ("items", 0))
+
+
+def _list_fields(formula: Formula) -> tuple[str, ...]:
+    """The names that a formula declares or requires for the value itself."""
+    todo, seen = [formula], {formula}
+    for one in todo:  # which grows meanwhile
+        if one.op in _BOTH or one.op in _EITHER:
+            todo += [part for part in one.parts if part not in seen]
+            seen.update(one.parts)
+    return tuple(dict.fromkeys(one.arg for op in ("property", "required") for one in todo if one.op == op))

@@ -1,0 +1,103 @@
+"""The types of the values that expressions see, in terms that are the same for all formats of schemas.
+
+A type may allow more than its schema does, but never less: what it rules out is refused in users' expressions.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from importlib import import_module
+from typing import Any, Final
+
+from sluice.schema.schema import compile_schema
+from sluice.schema.texts import SchemaText
+
+_MODULES: Final = {"Avro": "avro_value_types", "JSONSchema": "json_value_types", "Protobuf": "protobuf_value_types"}
+_MOST_ALTERNATIVES: Final = 256
+
+
+@dataclass(frozen=True, eq=False, slots=True)
+class ValueType:
+    """One of the types that a value may have. The types of its parts are found when needed, since schemas recurse."""
+
+    kind: type
+    """The value's class in Python, such as ``int`` or ``dict``; ``object`` if nothing is known."""
+    choices: tuple[Any, ...] | None = None
+    """All its values, if they are few."""
+    allows: Callable[[Any], bool] = lambda _: True
+    """Whether a constant of a comparable kind may be equal to one of its values."""
+    names: tuple[str, ...] = ()
+    """The names of an enum. An enum of strings has its numbers in this order."""
+    words: str = ""
+    """A description for messages, if ``kind`` doesn't say enough."""
+    is_rare: bool = False
+    """Only extreme values have this type, so it is hardly what an expression means."""
+    fields: tuple[str, ...] = ()
+    """The declared fields of a map."""
+    always_set: frozenset[str] = frozenset()
+    """The fields that every such map has."""
+    key_kind: type = str
+    find_part: Callable[[str | None], Types] = lambda _: ANY
+    """The types of a map's field, or for None those of any value or item. Empty if there can't be one."""
+
+
+Types = tuple[ValueType, ...]
+"""The alternatives for a value."""
+
+ANY: Final[Types] = (ValueType(object),)
+NULL: Final[Types] = (ValueType(type(None)),)
+BOOL: Final[Types] = (ValueType(bool),)
+STRING: Final[Types] = (ValueType(str),)
+BYTES: Final[Types] = (ValueType(bytes),)
+INT: Final[Types] = (ValueType(int, allows=lambda number: float(number).is_integer(), words="a whole number"),)
+DOUBLE: Final[Types] = (ValueType(float),)
+NUMBER: Final[Types] = (ValueType(int), *DOUBLE)
+
+
+def round_to_float(number: float) -> float | None:
+    """The float of 32 bits that is nearest to a number; None if the number is too large for one."""
+    try:
+        return float(struct.unpack("<f", struct.pack("<f", number))[0])
+    except OverflowError:
+        return None
+
+
+FLOAT: Final[Types] = (
+    ValueType(float, allows=lambda number: round_to_float(number) == float(number), words="a float of 32 bits"),
+)
+
+
+def unite(alternatives: Iterable[Types]) -> Types:
+    """The types of a value that may have any of these. Too many count as unknown, which keeps checks quick."""
+    united = tuple(dict.fromkeys(one for types in alternatives for one in types))
+    return ANY if is_unknown(united) or len(united) > _MOST_ALTERNATIVES else united
+
+
+def is_unknown(types: Types) -> bool:
+    """Whether a value may be anything."""
+    return any(one.kind is object for one in types)
+
+
+def make_list_type(items: Types) -> Types:
+    """The type of a list of these items."""
+    return (ValueType(list, find_part=lambda _: items),)
+
+
+def make_map_type(values: Types, key_kind: type = str) -> Types:
+    """The type of a map with any keys of a kind."""
+    return (ValueType(dict, key_kind=key_kind, find_part=lambda _: values),)
+
+
+def find_value_types(text: SchemaText) -> Types:
+    """The types of the values that are read in this version's shape; unknown if the version is invalid.
+
+    It compiles the schema unless that is cached, and so may wait for a child process.
+    """
+    try:
+        compiled = compile_schema(text)
+    except ValueError:  # whoever reads records with it reports that
+        return ANY
+    types: Types = import_module(f"sluice.schema.{_MODULES[text.format]}").describe_values(compiled)
+    return types
