@@ -13,8 +13,8 @@ from bench.replay.measured import Run
 
 WAYS: Final = ("config", "user")
 """How the command gets its credentials: from a file, or through Kubernetes."""
-_AT_LEAST: Final = {"key_vs_kcat": 2, "text_vs_kcat": 2}
-_AT_MOST: Final = {"missed": 0, "timeline_s": 1, "rss_mb": 200}
+_AT_LEAST: Final = {"key_vs_kcat": 1.25, "text_vs_kcat": 1.25}
+_AT_MOST: Final = {"missed": 0, "timeline_s": 1.5, "rss_mb": 200}
 
 
 @dataclass

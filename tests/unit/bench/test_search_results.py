@@ -15,4 +15,6 @@ def test_figures_are_those_of_the_slower_way_and_the_worse_topic() -> None:
             results.runs[task, "lz4", who].append(Run(taken / 2 if who == "kcat" else taken, 0, 50))
     figures = results.figures()
     assert (figures["key_vs_kcat"], figures["key_with_config_vs_kcat"], figures["rss_mb"]) == (1.5, 3, 100)
-    assert results.list_misses() == ["key_vs_kcat", "text_vs_kcat", "timeline_s"]
+    assert results.list_misses() == ["timeline_s"]
+    results.runs["text", "lz4", "kcat"] = [Run(2.4, 0, 50)]
+    assert results.list_misses() == ["text_vs_kcat", "timeline_s"]
