@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import json
 import shlex
+from datetime import UTC, datetime
 
+from demo import data, flights
+from demo.quickstart import NAMESPACE, SOURCE
 from e2e.support import kafka, objects
 from e2e.support.cluster import KafkaCluster
 from e2e.support.flights import FLIGHTS, MISHANDLED
 from e2e.support.kubectl import Kubectl
+from tests.support.docs import ROOT, blocks
 
 
 def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(solo: KafkaCluster, space: Kubectl) -> None:
@@ -48,3 +52,29 @@ def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(solo: Ka
         (one.key, one.value, one.timestamp, one.headers) for one in MISHANDLED
     )
     assert f"{space.namespace}/united" in space.run("sluice", "topic", "timeline", source)
+
+
+def test_the_readme_finds_records_among_the_demos_flights(solo: KafkaCluster, space: Kubectl) -> None:
+    user = f"readme-{space.namespace[-4:]}"
+    acls = [{"resource": "Topic", "name": SOURCE, "operations": ["Read"]}]
+    space.apply([objects.topic(SOURCE, solo.reference, partitions=6), objects.user(user, solo.reference, acls=acls)])
+    space.wait_ready("topic", SOURCE)
+    space.wait_ready("user.sluice.dev", user)
+    events = flights.within(flights.load(), datetime(2013, 1, 31, tzinfo=UTC), datetime(2013, 2, 3, tzinfo=UTC))
+    data.produce(solo.client(), SOURCE, events, lambda _: None)
+
+    section = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Find the records")[2]
+    commands = [shlex.split(line, comments=True) for line in blocks(section, "sh")[0].replace("\\\n", "").splitlines()]
+    assert all(words[words.index("-n") + 1] == NAMESPACE for words in commands)
+    # The dashboard runs until Ctrl-C, and has its own scenarios.
+    status, timeline, found = (
+        space.run(*(space.namespace if word == NAMESPACE else word for word in words[1:]))
+        for words in commands
+        if "dashboard" not in words
+    )
+    assert "no object of Sluice" not in status
+    assert f"{len(events):,} offsets from 2013-01-31" in timeline
+    hour = flights.within(events, datetime(2013, 2, 1, 11, tzinfo=UTC), datetime(2013, 2, 1, 12, tzinfo=UTC))
+    united = sorted(one.value.decode() for one in hour if one.carrier == "UA")
+    assert united
+    assert sorted(line.rpartition("  ")[2] for line in found.splitlines()) == united
