@@ -1148,8 +1148,9 @@ spec:
                           shape of the current `schema` of the source's Topic, or else read as JSON; `null` for a tombstone),
                           `valueText` (the bytes of the value as UTF-8, whatever its schema; empty for a tombstone), `schemaId`
                           and `schemaVersion` (of the version that wrote the value; `null` if unknown), `key` (as UTF-8; `null`
-                          if there is none), `headers` (a map of UTF-8), `timestamp` (a timestamp), and `offset` and `partition`
-                          of the source.
+                          if there is none), `headers` (a map of UTF-8), `keyHex` and `valueHex` (the bytes in hexadecimal,
+                          or `null`), `headersHex` (for each name, a list of such values), `timestamp` (a timestamp), and
+                          `offset` and `partition` of the source.
                         maxLength: 4096
                         minLength: 1
                         type: string

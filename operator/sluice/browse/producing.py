@@ -6,6 +6,7 @@ import asyncio
 import secrets
 import time
 from collections import defaultdict, deque
+from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from itertools import chain
@@ -18,12 +19,13 @@ from sluice.api.choices import Partitioner
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, check_error_code
 from sluice.kafka.record_errors import DeniedError, DoubtError
-from sluice.kafka.records.key_partition import find_partition
+from sluice.kafka.records.key_partition import hash_key
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.single_requests import produce_batch
+from sluice.plan.browse.key_places import KeyPlacer
+from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputLineError, NewRecord
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.key_placement import KeyPlacement
 from sluice.plan.text import format_count
 
 PATIENCE_SECONDS: Final = 60.0
@@ -57,13 +59,20 @@ class RecordProducer:
         acknowledged: records that Kafka has.
         last_line: the highest line among them.
         misplaced: records that were given another partition than that of their key.
+        placer: chooses the partitions of keys, and has notes on what it has assumed.
     """
 
-    def __init__(self, session: KafkaSession, topic: TopicDescription, partitioner: Partitioner | None) -> None:
-        """``partitioner`` is that of the topic's writers; None if it isn't known."""
+    def __init__(
+        self,
+        session: KafkaSession,
+        topic: TopicDescription,
+        partitioner: Partitioner | None,
+        sample: Sequence[RawRecord] | None = None,
+    ) -> None:
+        """``partitioner``: the one that the Topic declares. ``sample``: some records, if the topic can be read."""
         self._session, self._topic = session, topic
         self._count = len(topic.partitions)
-        self._placement = KeyPlacement(self._count, partitioner)
+        self.placer = KeyPlacer(self._count, partitioner, sample, hash_key)
         self._keyless = secrets.randbelow(self._count)
         self._queues: dict[int, _PartitionQueue] = defaultdict(_PartitionQueue)
         self._connections = AsyncExitStack()
@@ -92,16 +101,17 @@ class RecordProducer:
         queue.batches[-1].append(record)
 
     def _choose_partition(self, record: NewRecord) -> int:
-        placement = self._placement
-        by_key = find_partition(record.key, placement) if record.key is not None and placement.can_place_keys else None
         if record.partition is None:
-            if by_key is None and record.key is not None:
-                raise InputLineError(record.line, "the Topic's partitioner is Custom: set --partition for this key")
-            return self._keyless if by_key is None else by_key
+            if record.key is None:
+                return self._keyless
+            try:
+                return self.placer.place(record.key, is_tombstone=record.value is None)
+            except ValueError as error:
+                raise InputLineError(record.line, error) from None
         if record.partition >= self._count:
             has = f"topic {self._topic.name} has {format_count(self._count, 'partition')}, from 0 on"
             raise InputLineError(record.line, f"{has}: choose another than {record.partition}, or set none")
-        self.misplaced += by_key not in (None, record.partition)
+        self.misplaced += record.key is not None and self.placer.find(record.key) not in (None, record.partition)
         return record.partition
 
     async def flush(self) -> None:

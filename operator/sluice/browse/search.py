@@ -19,6 +19,7 @@ from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_progress import SearchProgress
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.replay.position.expression_problems import sum_problems
 
 if TYPE_CHECKING:
     from sluice.schema.schema import Schema
@@ -59,10 +60,12 @@ async def search_topic(
     limit: int | None = None,
     *,
     count_only: bool = False,
+    unevaluated: str | None = None,
 ) -> AsyncGenerator[SearchStep, None]:
     """Yield steps up to one whose progress has ``ended``. Close the generator (`aclosing`) to stop earlier.
 
     ``schema``: that of the values, for an expression; None: they are JSON. With ``count_only``, steps have no records.
+    ``unevaluated``: ``All`` or a cause. The matches are then the records for which the expression fails for that cause.
     """
     try:
         selection.check()
@@ -70,7 +73,9 @@ async def search_topic(
     except ValueError as error:
         raise BrowseError(str(error)) from error
     sieve, judge = RecordSieve(_list_needles(selection)), None
-    progress = SearchProgress(resolved_range.offsets, pinned=resolved_range.pinned)
+    progress = SearchProgress(
+        resolved_range.offsets, pinned=resolved_range.pinned, unevaluated=unevaluated, expired=resolved_range.expired
+    )
     reading = read_batches(session, topic, resolved_range.spans, topic_id=resolved_range.topic_id)
     async with aclosing(reading) as parts:
         async for span, batches, deleted in parts:
@@ -84,7 +89,7 @@ async def search_topic(
                     if judge is None:
                         from sluice.browse.search_judge import RecordJudge  # late, since it loads numpy
 
-                        judge = RecordJudge(selection, schema, resolved_range)
+                        judge = RecordJudge(selection, schema, resolved_range, unevaluated)
                     room = None if limit is None else limit - progress.matches
                     found = judge.select(group, span, room, count_only=count_only)
                     progress = replace(
@@ -93,6 +98,7 @@ async def search_topic(
                         matches=progress.matches + found.matches,
                         unjudged=progress.unjudged + found.unjudged,
                         first_unjudged=progress.first_unjudged or found.first_unjudged,
+                        problems=sum_problems(progress.problems + found.problems),
                         times=progress.widen_times(found.times),
                     )
                     if progress.matches == limit and progress.read + progress.deleted < progress.offsets:
@@ -111,15 +117,18 @@ async def search_topic(
 def _list_needles(selection: SearchSelection) -> list[list[bytes]]:
     """For each condition, bytes of which a matching record contains at least one."""
 
-    def with_length(text: str) -> bytes:
-        return varint(len(text.encode())) + text.encode()
+    def with_length(data: bytes) -> bytes:
+        return varint(len(data)) + data
 
     headers = (header.partition("=") for header in selection.headers)
     return [
-        [selection.text.encode()] if selection.text else [],
-        [with_length(key) for key in selection.keys],
-        [prefix.encode() for prefix in selection.key_prefixes],
-        *([with_length(name) + (with_length(value) if equals else b"")] for name, equals, value in headers),
+        [selection.encode(selection.text)] if selection.text else [],
+        [with_length(selection.encode(key)) for key in selection.keys],
+        [selection.encode(prefix) for prefix in selection.key_prefixes],
+        *(
+            [with_length(name.encode()) + (with_length(selection.encode(value)) if equals else b"")]
+            for name, equals, value in headers
+        ),
     ]
 
 

@@ -15,8 +15,10 @@ from sluice.kafka.records.batch import RecordBatch
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
 from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_progress import ALL_CAUSES
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.replay.position.expression_problems import ProblemCount, sum_problems
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.expression_match import ExpressionMatcher
@@ -35,15 +37,20 @@ class JudgedRecords:
     first_unjudged: str | None
     times: tuple[int, ...]
     """The earliest and the latest timestamp of the matches; empty if none has one."""
+    problems: tuple[ProblemCount, ...] = ()
+    """The ``unjudged`` records by cause."""
 
 
 class RecordJudge:
-    """A compiled selection, with the times of its range."""
+    """A compiled selection, with the times of its range. ``unevaluated`` is as for `search_topic`."""
 
-    def __init__(self, selection: SearchSelection, schema: Schema | None, times: ResolvedRange) -> None:
-        select = selection.build_select()
-        share = select.get("key", {}).get("hashRange")
-        key = BytesMatch(tuple(selection.keys), tuple(selection.key_prefixes), selection.key_regex)
+    def __init__(
+        self, selection: SearchSelection, schema: Schema | None, times: ResolvedRange, unevaluated: str | None = None
+    ) -> None:
+        select, self._unevaluated = selection.build_select(), unevaluated
+        keys = select.get("key", {})
+        share = keys.get("hashRange")
+        key = BytesMatch(tuple(keys.get("exact", ())), tuple(keys.get("prefix", ())), keys.get("regex"))
         headers = tuple(
             HeaderRule(header["name"], BytesMatch(tuple(header["exact"])) if "exact" in header else None)
             for header in select.get("headers", ())
@@ -56,7 +63,9 @@ class RecordJudge:
                 exclude_replayed=selection.exclude_replayed,
             )
         )
-        self._text, self._times = (selection.text or "").encode(), times
+        self._text, self._times = selection.encode(selection.text or ""), times
+        of_bytes = selection.bytes_cel
+        self._bytes = ExpressionMatcher(ExpressionRule(of_bytes, False, OnError.FAIL), None) if of_bytes else None
         rule = ExpressionRule(selection.where, False, OnError.EXCLUDE) if selection.where else None
         try:
             self._expression = ExpressionMatcher(rule, schema) if rule else None
@@ -87,20 +96,24 @@ class RecordJudge:
         wanted = self._matcher.select(columns, wanted)
         errors = []
         try:
+            for row, result in self._bytes.judge(columns, wanted.copy(), span.partition) if self._bytes else ():
+                wanted[row] = result is True
             for row, result in (
                 self._expression.judge(columns, wanted.copy(), span.partition) if self._expression else ()
             ):
-                if result is not True:
+                if self._unevaluated:
+                    wanted[row] = not isinstance(result, bool) and self._unevaluated in (ALL_CAUSES, result.problem)
+                elif result is not True:
                     wanted[row] = False
                     if result is not False:
-                        errors.append((int(columns.offsets[row]), str(result)))
+                        errors.append(ProblemCount(result.problem, 1, int(columns.offsets[row]), str(result)))
         except InvalidRecordError as error:
             raise BrowseError(f"{str(error).partition('. The replay')[0]}. Use a simpler expression") from error
         rows = np.flatnonzero(wanted)[:room]
         is_cut = room is not None and room < np.count_nonzero(wanted)
         reached = int(columns.offsets[rows[-1]]) + 1 if is_cut else min(batches.next_offset, span.end)
-        errors = [error for error in errors if error[0] < reached]
-        first = next((f"offset {offset} of partition {span.partition}: {why}" for offset, why in errors), None)
+        errors = [error for error in errors if error.offset < reached]
+        first = next((f"offset {one.offset} of partition {span.partition}: {one.reason}" for one in errors), None)
         data, shown = memoryview(columns.data), rows[:0] if count_only else rows
         parts = (
             column[shown].tolist() for column in (columns.offsets, columns.timestamps, columns.content, columns.ends)
@@ -112,4 +125,4 @@ class RecordJudge:
         times = columns.timestamps[rows]
         times = times[times >= 0]
         ends = (int(times.min()), int(times.max())) if len(times) else ()
-        return JudgedRecords(reached, len(rows), records, len(errors), first, ends)
+        return JudgedRecords(reached, len(rows), records, len(errors), first, ends, sum_problems(errors))

@@ -32,20 +32,24 @@ _MOST_PARTS: Final = 1_000_000
 
 _Read = Callable[[bytes, int, list[int], int], tuple[Any, int]]
 """Takes the data, an offset, the parts left (in a list) and the levels left. Returns the value and the next offset."""
+_MarkBranch = Callable[[AvroType, int, Any], Any]
+"""Takes a union, the index of its branch and the value. Returns what the decoder gives in place of the value."""
 
 
-def make_decoder(root: AvroType, *, exactly: bool = False) -> Callable[[bytes, int, int], Any]:
+def make_decoder(
+    root: AvroType, *, exactly: bool = False, mark_branch: _MarkBranch | None = None
+) -> Callable[[bytes, int, int], Any]:
     """A function that decodes the valid payload between two offsets. It raises MisfitError for a too large one."""
     if root.is_bare:
         convert = _choose_conversion(root, exactly) or bytes
         return lambda data, begin, end: convert(data[begin:end])
-    read = _Readers(exactly).build(root)
+    read = _Readers(exactly, mark_branch).build(root)
     return lambda data, begin, end: read(data, begin, [_MOST_PARTS], _DEEPEST_VALUE)[0]
 
 
 class _Readers:
-    def __init__(self, exactly: bool) -> None:
-        self._exactly = exactly
+    def __init__(self, exactly: bool, mark_branch: _MarkBranch | None) -> None:
+        self._exactly, self._mark_branch = exactly, mark_branch
         self._known: dict[AvroType, _Read] = {}
         self._unfilled: list[tuple[AvroType, list[tuple[str, _Read]]]] = []
 
@@ -62,7 +66,9 @@ class _Readers:
                 self._unfilled.append((of, []))
                 self._known[of] = _record(self._unfilled[-1][1])
             elif of.kind == "union":
-                self._known[of] = _union(parts)
+                self._known[of] = (
+                    _union(parts) if self._mark_branch is None else _marked_union(of, parts, self._mark_branch)
+                )
             else:
                 self._known[of] = _blocks(parts[0], of.kind == "map") if parts else _with_meaning(of, self._exactly)
         return self._known[of]
@@ -91,6 +97,15 @@ def _union(branches: list[_Read]) -> _Read:
     def read(data: bytes, at: int, parts: list[int], levels: int) -> tuple[Any, int]:
         index, at = _number(data, at)
         return branches[index](data, at, parts, levels - 1)
+
+    return read
+
+
+def _marked_union(union: AvroType, branches: list[_Read], mark: _MarkBranch) -> _Read:
+    def read(data: bytes, at: int, parts: list[int], levels: int) -> tuple[Any, int]:
+        index, at = _number(data, at)
+        value, at = branches[index](data, at, parts, levels - 1)
+        return mark(union, index, value), at
 
     return read
 

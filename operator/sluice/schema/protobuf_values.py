@@ -24,7 +24,7 @@ _WRAPPERS: Final = {
 }
 _LARGEST_FLOAT: Final = 3.4028235e38
 _CACHED_TYPES: Final = 1024
-_UNDECLARED: Final = "unknown fields"
+UNKNOWN_FIELDS: Final = "unknown fields"
 """A key that no schema has, with a value that JSON lacks: so no encoder takes the message as a whole."""
 
 
@@ -52,11 +52,20 @@ def view_message(message: Any, exactly: bool = False) -> Any:
         return message.value
     view: dict[str, Any] = {}
     if exactly and (len(cast(Any, UnknownFieldSet(message))) or any(f.is_extension for f, _ in message.ListFields())):
-        view[_UNDECLARED] = b""
+        view[UNKNOWN_FIELDS] = _serialize_undeclared(message)
     for field, may_be_absent, convert in _plan_fields(message.DESCRIPTOR, exactly):
         if not may_be_absent or message.HasField(field):
             view[field] = getattr(message, field) if convert is None else convert(getattr(message, field))
     return view
+
+
+def _serialize_undeclared(message: Any) -> bytes:
+    """The bytes of a message's unknown fields and extensions."""
+    rest = type(message)()
+    rest.CopyFrom(message)
+    for field in message.DESCRIPTOR.fields:
+        rest.ClearField(field.name)
+    return bytes(rest.SerializePartialToString(deterministic=True))
 
 
 class _FieldView(NamedTuple):
@@ -119,7 +128,7 @@ def fill_message(message: Any, view: Any) -> None:
         _fill_field(message, fields["value"], view)
     elif not isinstance(view, dict):
         raise MisfitError(f"a {name} can't be made of a value of the type {type(view).__name__}")
-    elif _UNDECLARED in view:
+    elif UNKNOWN_FIELDS in view:
         raise MisfitError(f"its {name} would lose fields that the source's schema lacks; name each field that you keep")
     else:
         for key, value in view.items():

@@ -102,6 +102,33 @@ async def test_exit_codes_and_the_last_line_tell_how_much_was_read(searched: Sea
     assert (unjudged.exit_code, totals["matches"], totals["unjudged"], totals["complete"]) == (3, 4, 4, False)
     assert "n is missing" in unjudged.stderr
     assert totals["replayCommand"].endswith("--where 'value.n >= 98' --on-error Exclude")
+    assert totals["unjudgedCauses"] == {"MissingField": 4}
+
+    listed = await searched.search("--where", "value.n >= 98", "--unevaluated", "missingfield")
+    assert (listed.exit_code, [line.split()[-1] for line in listed.stdout.splitlines()]) == (0, ["{}"] * 4)
+    assert "replay create" not in listed.stderr
+    assert (await searched.search("--where", "value.n >= 98", "--unevaluated", "NotJSON")).exit_code == 1
+
+
+async def test_a_search_that_finds_nothing_says_what_the_topic_has(searched: Searched) -> None:
+    late = await searched.search("--from", "9h", "--to", "5h")
+    assert late.exit_code == 1
+    assert "has records from 2013-02-01T00:00:00Z to 2013-02-01T01:39:00Z, at offsets 0 to 99" in late.stderr
+    assert "Did you mean key-77?" in (await searched.search("--key", "KEY-77")).stderr
+    assert "--from 9 is an offset" in (await searched.search("--from", "9", "--to", "5h", "--count")).stderr
+
+    admin, topic = searched.session.admin, searched.topic
+    assert not await admin.trim({searched.place(0): 35, searched.place(1): 35}, await admin.describe_topics([topic]))
+    for bounds in (
+        ["--from", "2013-02-01", "--to", "2013-02-01T00:20Z"],
+        ["--to", "2013-02-01T00:20Z"],
+        ["--to", "20"],
+    ):
+        deleted = await searched.search(*bounds)
+        assert (deleted.exit_code, deleted.stdout) == (3, "")
+        assert "has records from 2013-02-01T00:35:00Z" in deleted.stderr
+    for bounds in ([], ["--to", "2013-02-01T00:40Z"], ["--from", "2013-02-01T00:40Z"]):
+        assert (await searched.search(*bounds, "--count")).exit_code == 0
 
 
 async def test_a_terminal_gets_a_bar_that_the_last_line_replaces(searched: Searched) -> None:

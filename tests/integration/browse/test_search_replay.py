@@ -35,6 +35,7 @@ KEYS = (
     ["--key", ""],
     ["--key", "grün"],
     ["--key-prefix", "a", "--key-prefix", "customer"],
+    ["--key", "0x6772c3bc6e", "--key", "a"],
     ["--key-regex", "^c.*-7$"],
     ["--key-share", "20-70"],
 )
@@ -95,7 +96,7 @@ def search(name: str, trial: Trial, config: Path) -> None:
     for record in map(json.loads, searched.stdout.splitlines()):
         trial.found.setdefault(record["partition"], []).append(record["offset"])
     assert searched.stderr.splitlines()[-1].startswith("found "), searched.stderr
-    has_gap = "can't be evaluated" in searched.stderr or "a transaction is open" in searched.stderr
+    has_gap = any(gap in searched.stderr for gap in ("can't be evaluated", "a transaction is open", "is deleted"))
     assert searched.exit_code == (3 if has_gap else 0 if trial.found else 1)
     assert totals["matches"] == sum(map(len, trial.found.values()))
     trial.spans, printed = totals["range"]["partitions"], totals["replayCommand"]

@@ -113,6 +113,23 @@ async def test_what_tail_prints_becomes_the_same_records_in_another_topic(config
     assert read_all(config, target, 3) == read_all(config, source, 3)
 
 
+async def test_a_tombstone_for_a_binary_key_goes_to_the_record_that_librdkafka_has_written(config, create_topic, run):
+    topic, producer = await create_topic(6), Producer(config)
+    for number in range(40):
+        producer.produce(topic, b"customer %d" % number, number.to_bytes(8))
+    assert producer.flush(60) == 0
+    code, out, said = await run("search", topic, "--key", "0x0000000000000011")
+    assert (code, out.split(b"  ")[2:]) == (0, [b"key=0x0000000000000011", b'"customer 17"\n'])
+    assert "--key 0x0000000000000011 --hex" in said
+    lines = b'{"key": "0000000000000011", "keyForm": "hex", "value": null}\n{"key": "18", "value": null}'
+    code, _, said = await run("produce", topic, "--input", "json", given=lines)
+    assert code == 1
+    assert "line 2: the key is text, and the topic's keys are bytes" in said
+    assert "placed by CRC32, which fits 40 of 40 keys" in said
+    record, tombstone = (one for one in read_all(config, topic, 6) if one[3] == (17).to_bytes(8))
+    assert (tombstone[0], tombstone[4]) == (record[0], None)
+
+
 async def test_a_refused_record_is_named_by_its_line_and_those_before_it_are_written(config, create_topic, run):
     topic = await create_topic(1, max_message_bytes="1000")
     lines = [*(b"%d" % number for number in range(300)), b"x" * 2000, b"after"]

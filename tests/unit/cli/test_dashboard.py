@@ -17,6 +17,7 @@ import yaml
 
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
 from sluice.api.replay_target import Target
+from sluice.browse import search_context
 from sluice.browse.search import SearchProgress, SearchStep
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli import dashboard
@@ -29,7 +30,8 @@ from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import ForbiddenError
-from sluice.plan.browse.search_range import ResolvedRange
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from sluice.plan.replay.planning.target import explain_refused_target
@@ -344,16 +346,38 @@ async def test_a_search_says_that_text_which_is_copied_from_the_page_may_not_be_
     async def resolve(*_, **__):
         return ResolvedRange("id", ())
 
-    async def find_nothing(*_):
-        yield SearchStep((), SearchProgress(0, ended="EndOfRange"))
+    async def find_one(*_, **__):
+        yield SearchStep((), SearchProgress(1, matches=1, ended="EndOfRange"))
+
+    await objects.create({"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": "demo"}, "spec": {}})
+    monkeypatch.setattr(kafka_routes, "open_session", lambda *_: nullcontext(KafkaSession(None, "User shop/reader")))
+    monkeypatch.setattr(kafka_routes, "resolve_range", resolve)
+    monkeypatch.setattr(kafka_routes, "search_topic", find_one)
+    lines = (await ask("/api/search", COPY | {"text": '"carrier": "UA"'}))[1].splitlines()
+    (note,) = json.loads(lines[0])["notes"]
+    assert re.fullmatch('"Value contains" compares bytes.*: an expression finds all', note)
+
+
+async def test_a_search_takes_a_binary_key_as_it_is_shown_and_says_what_it_saw_instead(ask, objects, monkeypatch):
+    async def resolve(*_, **__):
+        return ResolvedRange("id", (PartitionSpan(0, 0, 1),))
+
+    async def sample(*_):
+        return [RawRecord(0, 0, 0, b"\0\5", b"a")]
+
+    async def find_nothing(*_, **__):
+        yield SearchStep((), SearchProgress(1, ended="EndOfRange"))
 
     await objects.create({"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": "demo"}, "spec": {}})
     monkeypatch.setattr(kafka_routes, "open_session", lambda *_: nullcontext(KafkaSession(None, "User shop/reader")))
     monkeypatch.setattr(kafka_routes, "resolve_range", resolve)
     monkeypatch.setattr(kafka_routes, "search_topic", find_nothing)
-    lines = (await ask("/api/search", COPY | {"text": '"carrier": "UA"'}))[1].splitlines()
-    (note,) = json.loads(lines[0])["notes"]
-    assert re.fullmatch('"Value contains" compares bytes.*: an expression finds all', note)
+    monkeypatch.setattr(search_context, "resolve_range", resolve)
+    monkeypatch.setattr(search_context, "sample_records", sample)
+    last = json.loads((await ask("/api/search", COPY | {"key": "0x0011"}))[1].splitlines()[-1])
+    assert "look like 0x0005" in last["notes"][0]
+    manifest = build_manifest(CopyForm.model_validate(COPY | {"key": "0x0011"} | last["replay"]))
+    assert manifest["spec"]["select"] == {"value": {"cel": 'keyHex in ["0011"]'}}
 
 
 async def test_refused_credentials_are_a_message_in_a_listing_and_in_a_search(ask, monkeypatch):

@@ -1,8 +1,12 @@
 """Stories of a person who looks at Kafka; the subjects' checks judge each command."""
 
+import zlib
+
 import pytest
 
 from tests.simulation.history import story
+from tests.simulation.kafka import NewRecord
+from tests.simulation.subjects.cluster import CLUSTER_REF
 
 
 def test_a_search_is_incomplete_while_an_open_transaction_hides_a_match():
@@ -11,6 +15,46 @@ def test_a_search_is_incomplete_while_an_open_transaction_hides_a_match():
         simulation.traffic.write(name="orders", age="now", end=None)
         simulation.records.search(name="orders", selection="--header carrier=HA")
         assert [one.type for one in simulation.notices if one.source == "command"] == ["3"]
+
+
+def test_a_search_for_deleted_records_ends_with_3_and_says_what_the_topic_has():
+    with story("looking", 1) as simulation:
+        for partition in simulation.kafka.topics["history"].partitions:
+            simulation.kafka.delete_records("history", partition.index, partition.end)
+        simulation.traffic.write(name="history", age="now", end=None)
+        result = simulation.command("topic", "search", "history", "--from", "100h", "--to", "50h", "-n", "shop")
+        assert result.exit_code == 3
+        assert "the topic has records from" in result.stderr
+
+
+def test_a_user_that_may_only_write_has_another_one_look_at_the_keys(tmp_path):
+    with story("looking", 1) as simulation:
+        acls = [{"resource": "Topic", "name": "clients", "operations": ["Write"]}]
+        simulation.apply(
+            "User", "shop", "writer", {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
+        )
+        acls = [{"resource": "Topic", "name": "*", "operations": ["Read"]}]
+        simulation.apply(
+            "User", "shop", "on-call", {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
+        )
+        simulation.wait(8)
+        simulation.kafka.create_topic("clients", 6, {}, replicas=1)
+        for key in (b"customer-%d" % number for number in range(40)):
+            simulation.kafka.produce("clients", zlib.crc32(key) % 6, NewRecord(key, b"{}"))
+        (file := tmp_path / "lines").write_text("{}")
+        words = "topic", "produce", "clients", "--key", "customer-17", "--file", str(file), "-n", "shop"
+        assert "placed by CRC32" in simulation.command(*words).stderr
+        assert [one.key for one in simulation.kafka.topics["clients"].partitions[5].records()].count(
+            b"customer-17"
+        ) == 2
+        assert "can't be read, so keys were placed by Murmur2" in simulation.command(*words, "--user", "writer").stderr
+
+
+@pytest.mark.parametrize("client", ["Java", "librdkafka"])
+def test_a_tombstone_goes_to_the_partition_of_its_record(client):
+    with story("looking", 1) as simulation:
+        simulation.records.delete_key(client=client, key="customer 17")
+        assert [one.type for one in simulation.notices if one.source == "command"] == ["0"]
 
 
 @pytest.mark.parametrize(("end", "meanwhile"), [("open", None), (None, ("records", 11))])

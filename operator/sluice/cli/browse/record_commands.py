@@ -81,6 +81,10 @@ def produce(
     input_format: Annotated[
         InputFormat, typer.Option("--input", help="json: each line is a whole record, as topic tail -o json prints it.")
     ] = InputFormat.TEXT,
+    is_hex: Annotated[
+        bool,
+        typer.Option("--hex", help="A key, value or header's value that begins with 0x is bytes, as tail shows them."),
+    ] = False,
     cluster: OfCluster = None,
     user: AsUser = None,
     config: ConfigFile = None,
@@ -89,13 +93,15 @@ def produce(
 ) -> None:
     """Write a record for each line of stdin or a file.
 
-    If the Topic has a schema, each value is JSON, which is checked and encoded by it. The first line that is refused
-    ends the command. It always says how many records Kafka has acknowledged.
+    If the Topic has a schema, each value is JSON, which is checked and encoded by it. A key goes to the partition
+    that the topic's writers choose for it. The first line that is refused ends the command. It always says how many
+    records Kafka has acknowledged.
     """
     import asyncio
     import os
 
     from sluice.cli.browse.record_produce import run_produce
+    from sluice.plan.browse.hex_notation import parse_word
     from sluice.plan.browse.record_input import InputFlags
 
     is_json = input_format is InputFormat.JSON
@@ -106,8 +112,16 @@ def produce(
     pairs = [one.partition("=") for one in header or ()]
     if not all(name and name.isprintable() and found for name, found, _ in pairs):
         fail("--header has to be NAME=VALUE", _USAGE)
-    headers = tuple((name, os.fsencode(value)) for name, _, value in pairs)
-    given = InputFlags(is_json, key, key_separator and key_separator.replace(r"\t", "\t"), headers, partition)
+    if is_hex and is_json and not header:
+        fail('--hex is for plain lines: with --input json, set "keyForm" or "valueForm" to "hex"', _USAGE)
+    try:
+        headers = tuple(
+            (name, parse_word(value, is_hex=True) if is_hex and value.startswith("0x") else os.fsencode(value))
+            for name, _, value in pairs
+        )
+    except ValueError as error:
+        fail(str(error), _USAGE)
+    given = InputFlags(is_json, key, key_separator and key_separator.replace(r"\t", "\t"), headers, partition, is_hex)
     raise typer.Exit(
         asyncio.run(run_produce(AccessFlags(cluster, user, config, namespace, context), topic, file, given))
     )

@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 import json
-import re
 import sys
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from sluice.plan.browse.decoding import DataForm, DecodedPart, DecodedRecord, format_json, format_timestamp
+from sluice.plan.browse.decoding import DecodedRecord, format_timestamp
 from sluice.plan.browse.record_failure import FAILURE_PREFIXES
+from sluice.plan.browse.record_text import format_key, format_part, quote_word
 from sluice.plan.browse.safe_text import escape_controls, quote_text
+from sluice.plan.browse.value_notation import format_json
 from sluice.plan.text import format_count
 
 _LONGEST_VALUE: Final = 2000
 _LONGEST_HEADER: Final = 300
 """Characters that a terminal gets."""
-_WORD: Final = re.compile(r"(?!0x|null$)[A-Za-z0-9_./:@+-]+")
-"""Text that needs no quotes."""
 
 
 class RecordPrinter:
@@ -41,19 +40,19 @@ class RecordPrinter:
         fields = [
             time,
             f"{record.partition}:{record.offset}",
-            f"key={self._cut(_format_key(record.key), _LONGEST_VALUE)}",
+            f"key={self._cut(format_key(record.key), _LONGEST_VALUE)}",
         ]
         if failure := record.failure:
             place = ":".join(str(number) for number in (failure.partition, failure.offset) if number is not None)
-            fields.append(f"from={self._cut(_quote(failure.topic), _LONGEST_HEADER)}/{place}")
+            fields.append(f"from={self._cut(quote_word(failure.topic), _LONGEST_HEADER)}/{place}")
             fields += [f"reason={self._cut(quote_text(failure.reason), _LONGEST_HEADER)}"] if failure.reason else []
         headers = [
-            self._cut(f"{_quote(name)}={_format_part(part)}", _LONGEST_HEADER)
+            self._cut(f"{quote_word(name)}={format_part(part)}", _LONGEST_HEADER)
             for name, part in record.headers
             if not (failure and name.startswith(FAILURE_PREFIXES))
         ]
         fields += [f"[{self._cut(' '.join(headers), _LONGEST_VALUE)}]"] if headers else []
-        fields.append(self._cut(_format_part(record.value), _LONGEST_VALUE))
+        fields.append(self._cut(format_part(record.value), _LONGEST_VALUE))
         for name, note in (("key", record.key.note), ("value", record.value.note)):
             fields += [f"({name}: {self._cut(escape_controls(note), _LONGEST_HEADER)})"] if note else []
         return "  ".join(fields)
@@ -80,19 +79,3 @@ def format_entry(entry: Mapping[str, object], output: str) -> str:
 
 def _prints_unicode() -> bool:
     return (sys.stdout.encoding or "").lower().startswith("utf")
-
-
-def _quote(text: str) -> str:
-    return text if _WORD.fullmatch(text) else quote_text(text)
-
-
-def _format_part(part: DecodedPart) -> str:
-    if part.form is DataForm.TEXT:
-        return _quote(part.data)
-    return f"0x{part.data}" if part.form is DataForm.HEX else escape_controls(format_json(part.data))
-
-
-def _format_key(key: DecodedPart) -> str:
-    """A key, with its bytes if its text doesn't tell them: letters beyond ASCII can look alike."""
-    is_clear = key.raw is None or key.form is DataForm.HEX or (key.form is DataForm.TEXT and key.raw.isascii())
-    return _format_part(key) + ("" if is_clear else f" (0x{(key.raw or b'').hex()})")

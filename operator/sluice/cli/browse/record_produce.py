@@ -7,27 +7,34 @@ import os
 import sys
 import threading
 import time
+from collections.abc import Sequence
 from concurrent.futures import Future
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import Final
 
 from sluice.api.choices import Delivery, Framing
 from sluice.browse.producing import RecordProducer
+from sluice.browse.reading import resolve_range
+from sluice.browse.sampling import sample_records
 from sluice.browse.schemas import find_topic_schemas
-from sluice.browse.session import BrowseError
+from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.archive.terminal import print_note
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import fail
 from sluice.kafka.errors import KafkaError
+from sluice.kafka.record_errors import MissingRightError
+from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, RecordParser
-from sluice.plan.browse.user_choice import KafkaAction
+from sluice.plan.browse.record_slips import TOMBSTONE_ADVICE
+from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
 from sluice.plan.text import format_count
 from sluice.schema.texts import make_text
 
 _CHUNK_BYTES: Final = 1024 * 1024
 _OLD_MS: Final = 3_600_000
+_EMPTY_LINES: Final = "Empty lines were left out"
 
 
 async def run_produce(flags: AccessFlags, topic: str, file: Path | None, given: InputFlags) -> int:
@@ -38,7 +45,7 @@ async def run_produce(flags: AccessFlags, topic: str, file: Path | None, given: 
         fail(f"{file} can't be read: {error.strerror}", 2)
     with source as stream:
         async with connect(flags, KafkaAction.WRITE, topic) as to:
-            parser, producer = await _prepare(to, given)
+            parser, producer = await _prepare(to, flags, given)
             if stream.isatty():
                 print_note("Type a record a line. Ctrl-D ends the input")
             notes: dict[str, None] = {}
@@ -49,13 +56,15 @@ async def run_produce(flags: AccessFlags, topic: str, file: Path | None, given: 
             except KafkaError as error:
                 return print_note(to.session.describe_error(error), 1)
             finally:
+                if given.key is not None and _EMPTY_LINES in notes and not producer.acknowledged:
+                    notes[TOMBSTONE_ADVICE] = None
                 for note in (*notes, *_summarise(to.topic, parser, producer)):
                     print_note(note)
                 await producer.aclose()
     return 0
 
 
-async def _prepare(to: Connected, given: InputFlags) -> tuple[RecordParser, RecordProducer]:
+async def _prepare(to: Connected, flags: AccessFlags, given: InputFlags) -> tuple[RecordParser, RecordProducer]:
     """Refuse a topic whose promises can't be kept."""
     resource = to.place.resource if to.place else None
     spec, schemas = resource.spec if resource else None, await find_topic_schemas(to.kube, to.place)
@@ -77,10 +86,33 @@ async def _prepare(to: Connected, given: InputFlags) -> tuple[RecordParser, Reco
     if described is None:
         raise BrowseError(f"topic {to.topic} doesn't exist in Kafka: create its Topic first")
     if spec is None:
-        print_note(f"no Topic is known for {to.topic}, so no schema is checked, and keys are placed by Murmur2")
+        print_note(f"no Topic is known for {to.topic}, so no schema is checked")
     framed_keys = bool(spec and spec.schema_ and spec.schema_.key_framing is Framing.CONFLUENT)
-    partitioner = spec.partitioner if spec else None
-    return RecordParser(given, schemas, framed_keys=framed_keys), RecordProducer(to.session, described, partitioner)
+    has_keys = given.is_json or given.key is not None or given.separator is not None
+    sample = await _look_at_keys(to, flags) if has_keys else None
+    parser = RecordParser(given, schemas, framed_keys=framed_keys, sample=sample or ())
+    return parser, RecordProducer(to.session, described, spec.partitioner if spec else None, sample)
+
+
+async def _look_at_keys(to: Connected, flags: AccessFlags) -> Sequence[RawRecord] | None:
+    """The topic's last records; None if they can't be read. Many Users that write may not read."""
+
+    async def read(session: KafkaSession) -> Sequence[RawRecord]:
+        return await sample_records(session, to.topic, await resolve_range(session, to.topic, None, None))
+
+    try:
+        return await read(to.session)
+    except BrowseError as error:
+        if not isinstance(error.__cause__, MissingRightError):
+            return None
+    if to.kube is not None and to.place is not None and flags.user is None and flags.config is None:
+        from sluice.browse.access import open_session
+
+        need = KafkaNeed(KafkaAction.READ, to.topic)
+        with suppress(BrowseError):  # a note says what is assumed then
+            async with open_session(to.kube, to.namespace, to.place.cluster, need, None) as reader:
+                return await read(reader)
+    return None
 
 
 async def _write_lines(descriptor: int, parser: RecordParser, producer: RecordProducer, notes: dict[str, None]) -> None:
@@ -91,7 +123,7 @@ async def _write_lines(descriptor: int, parser: RecordParser, producer: RecordPr
         try:
             for number, line in splitter.split(chunk):
                 if not line.strip(" "):
-                    notes["Empty lines were left out"] = None
+                    notes[_EMPTY_LINES] = None
                     continue
                 producer.add(record := parser.parse(number, line))
                 if record.timestamp is not None and 0 <= record.timestamp < old:
@@ -118,9 +150,7 @@ async def _read_chunk(descriptor: int) -> bytes:
 
 
 def _summarise(topic: str, parser: RecordParser, producer: RecordProducer) -> list[str]:
-    lines = []
-    if parser.uncompared:
-        lines.append("Bytes were taken from keyBase64 and valueBase64. Without a schema, a changed value is ignored")
+    lines = [*parser.notes, *producer.placer.notes] if producer.acknowledged or producer.in_doubt else []
     if producer.misplaced:
         lines.append(f"{format_count(producer.misplaced, 'record', 'were')} given another partition than their key has")
     total = f"Kafka acknowledged {format_count(producer.acknowledged, 'record')} in topic {topic}"

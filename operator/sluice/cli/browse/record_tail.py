@@ -53,14 +53,15 @@ async def run_tail(
         session, schemas = to.session, await find_topic_schemas(to.kube, to.place)
         decoder = _DeadLetterDecoder(to, schemas)
         found = await resolve_range(session, to.topic, start, None, partitions, namespace=to.namespace)
-        if found.expired:
-            from sluice.cli.browse.archive_note import add_archive_note  # late: it loads the models of all kinds
-
-            found = await add_archive_note(to, found)
         for note in schemas.notes:
             print_note(note)
         for note in found.notes:
             warn(note)
+        if found.expired:
+            from sluice.browse.archive_note import describe_archive  # late: it loads the models of all kinds
+
+            for note in await describe_archive(to.kube, to.place, found.from_ms):
+                warn(note)
         if count is None:
             await show_all(read_range(session, to.topic, found, found.spans, warn))
         else:

@@ -8,7 +8,7 @@ import shlex
 import sys
 import time
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import typer
@@ -16,6 +16,7 @@ import typer
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.search import check_expression, search_topic
+from sluice.browse.search_context import SearchContext
 from sluice.browse.session import BrowseError
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
@@ -23,7 +24,7 @@ from sluice.cli.browse.record_output import RecordPrinter
 from sluice.cli.kubectl_flags import fail, list_place_flags
 from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.safe_text import escape_controls
-from sluice.plan.browse.search_progress import OTHER_SCHEMAS, SearchProgress, list_replay_flags
+from sluice.plan.browse.search_progress import OTHER_SCHEMAS, SearchProgress, list_replay_flags, parse_unevaluated
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 
@@ -43,6 +44,7 @@ class SearchRequest:
     limit: int | None
     count: bool
     output: str | None
+    unevaluated: str | None = None
 
 
 class SearchBar:
@@ -73,6 +75,7 @@ def run_search(request: SearchRequest, flags: AccessFlags) -> int:
     """Search, and return the exit code."""
     try:
         request.selection.check()
+        request = replace(request, unevaluated=parse_unevaluated(request.unevaluated, request.selection))
     except ValueError as error:
         fail(str(error), 2)
     return asyncio.run(_search(request, flags))
@@ -84,19 +87,24 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         found = await resolve_range(
             session, topic, request.start, request.end, namespace=connected.namespace, read_to_end=request.read_to_end
         )
-        if found.expired:
-            from sluice.cli.browse.archive_note import add_archive_note  # late: it loads the models of all kinds
-
-            found = await add_archive_note(connected, found)
         schemas = await find_topic_schemas(connected.kube, connected.place)
         _note(*schemas.notes)
         found = await check_expression(request.selection, schemas.value, found)
-        if unseen := request.selection.describe_unseen_text(schemas.value):
+        context = SearchContext(connected.kube, connected.place, session, topic, schemas, found)
+        selection = await context.resolve_selection(request.selection)
+        if unseen := selection.describe_unseen_text(schemas.value):
             found = found.with_note(unseen)
         decoder, printer, bar = RecordDecoder(schemas), RecordPrinter(request.output), SearchBar()
         progress = SearchProgress(found.offsets)
         steps = search_topic(
-            session, topic, found, request.selection, schemas.value, request.limit, count_only=request.count
+            session,
+            topic,
+            found,
+            selection,
+            schemas.value,
+            request.limit,
+            count_only=request.count,
+            unevaluated=request.unevaluated,
         )
         try:
             async with aclosing(steps):
@@ -113,11 +121,14 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
                 _note(f"stopped early: {progress.describe()}")
             raise
         bar.clear()
-    command, advice = _build_replay(connected, flags, found, request.selection, progress)
+        hints = await context.explain_result(selection, progress)
+    command, advice = _build_replay(connected, flags, found, selection, progress)
+    can_replay = request.unevaluated is None
     if request.count and request.output:
         from sluice.cli.printing import format_output
 
-        totals = {"topic": topic, **progress.as_json(), "range": found.as_json(), "replayCommand": command}
+        totals = {"topic": topic, **progress.as_json(), "range": found.as_json(), "hints": hints}
+        totals["replayCommand"] = command if can_replay else None
         typer.echo(format_output(totals, request.output))
     elif request.count:
         typer.echo(progress.matches)
@@ -125,7 +136,12 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         found = found.with_note(OTHER_SCHEMAS)
     if times := progress.describe_times():
         _note(times)
-    _note(*found.notes, *progress.list_gaps(), *([advice, f"  {command}"] if progress.matches else []))
+    _note(
+        *found.notes,
+        *progress.list_gaps(),
+        *hints,
+        *([advice, f"  {command}"] if progress.matches and can_replay else []),
+    )
     _note(progress.describe())
     return 3 if not progress.complete else 0 if progress.matches else 1
 

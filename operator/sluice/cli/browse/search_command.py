@@ -41,7 +41,16 @@ def search(
     key_share: selects.KeyShare = None,
     header: selects.Header = None,
     text: selects.Text = None,
+    is_hex: selects.Hex = False,
     where: selects.Where = None,
+    unevaluated: Annotated[
+        str | None,
+        typer.Option(
+            metavar="CAUSE",
+            help="In place of the matches, print the records for which --where can't be evaluated: All, or those of"
+            " one cause, such as NotJSON or MissingField.",
+        ),
+    ] = None,
     exclude_replayed: selects.ExcludeReplayed = False,
     read_to_end: selects.ReadToEnd = False,
     limit: Annotated[int | None, typer.Option(min=1, metavar="N", help="Stop after this many records.")] = None,
@@ -55,15 +64,24 @@ def search(
 ) -> None:
     """Find records by time, key, header or value, and print the command that replays them.
 
-    Exit code 1 if none is found, and 3 if the search stopped early, or couldn't judge some records.
+    Give keys and headers as topic tail shows them. Exit code 1 if no record is found, and 3 if the search stopped early
+    or couldn't judge some records, or Kafka has deleted records of the range.
     """
     import_ahead(*(["aiohttp"] if config is None else []), "numpy")
     from sluice.cli.browse.search import SearchRequest, run_search
     from sluice.plan.browse.search_selection import SearchSelection
 
     selection = SearchSelection(
-        key or (), key_prefix or (), key_regex, key_share, header or (), exclude_replayed, where=where, text=text
+        key or (),
+        key_prefix or (),
+        key_regex,
+        key_share,
+        header or (),
+        exclude_replayed,
+        where=where,
+        text=text,
+        hex=is_hex,
     )
     form = output.value if output else None
-    request = SearchRequest(topic, start, end, read_to_end, selection, limit, count, form)
+    request = SearchRequest(topic, start, end, read_to_end, selection, limit, count, form, unevaluated)
     raise typer.Exit(run_search(request, AccessFlags(cluster, user, config, namespace, context)))

@@ -34,6 +34,7 @@ _CONTROLS: Final = {
     "To try again, delete this ReplayJob and apply it again": "Then press Plan again",
     "create another ReplayJob with the right name": "correct the name",
     "use --key-regex": 'use "Key matches"',
+    "add --hex for these bytes": "for bytes, use an expression with keyHex, headersHex or valueHex",
     "use --where": "use an expression",
     "--where finds": "an expression finds",
     "leave the flag out": "leave it empty",

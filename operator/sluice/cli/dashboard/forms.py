@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
@@ -71,6 +72,7 @@ class SearchForm(TopicForm):
     text: str = ""
     where: str = ""
     read_to_end: bool = False
+    unevaluated: str = ""
 
     def build_selection(self, on_error: str | None = None) -> SelectionFlags:
         """The one selection that both the search and its replay get."""
@@ -86,8 +88,19 @@ class SearchForm(TopicForm):
         )
 
 
+class SelectedBytes(BaseModel):
+    """The words of a selection for ``--hex``."""
+
+    model_config = ConfigDict(alias_generator=to_camel)
+
+    keys: list[str]
+    key_prefixes: list[str]
+    headers: list[str]
+    text: str | None
+
+
 class CopyForm(SearchForm):
-    """The replay of a search. The last two fields are as that search has reported them."""
+    """The replay of a search. The last three fields are as that search has reported them."""
 
     name: str
     target: str
@@ -95,6 +108,12 @@ class CopyForm(SearchForm):
     partitioning: Literal["Preserve", "ByKey"] = "Preserve"
     exclude_on_error: bool = False
     skip_expired: bool = False
+    as_bytes: SelectedBytes | None = None
+
+    def build_selection(self, on_error: str | None = None) -> SelectionFlags:
+        """The selection of the search, in the bytes that it has found the typed words to stand for."""
+        typed = super().build_selection(on_error)
+        return typed if self.as_bytes is None else replace(typed, **self.as_bytes.model_dump(), hex=True)
 
 
 def build_manifest(form: CopyForm) -> dict[str, Any]:

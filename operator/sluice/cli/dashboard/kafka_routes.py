@@ -13,9 +13,11 @@ from aiohttp import web
 from sluice.browse.access import KafkaAction, KafkaNeed, list_usable_users, locate_topic, open_session
 from sluice.browse.listings import describe_topic, list_groups, list_topics
 from sluice.browse.listings_sources import ListingSources
+from sluice.browse.places import TopicPlace
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.search import check_expression, search_topic
+from sluice.browse.search_context import SearchContext
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.browse.tail import last_records
 from sluice.browse.timeline import read_timeline
@@ -28,7 +30,8 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
 from sluice.plan.browse.object_views import SourcedView
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.search_progress import OTHER_SCHEMAS, excludes_on_error, list_replay_flags
+from sluice.plan.browse.search_progress import OTHER_SCHEMAS, excludes_on_error, list_replay_flags, parse_unevaluated
+from sluice.plan.browse.search_selection import SearchSelection
 
 _NEWEST: Final = 25
 _SHOWN_RECORDS: Final = 500
@@ -100,15 +103,18 @@ class KafkaRoutes:
             timeline = await read_timeline(self._kube, session, form.namespace, form.topic, start, end, form.buckets)
         return answer_with(timeline.as_json())
 
+    async def _find_place(self, form: TopicForm) -> TopicPlace:
+        place = await locate_topic(self._kube, form.namespace, form.topic, form.cluster)
+        if place.name != form.topic:  # a Topic has this name, but stands for another topic
+            objects = ListingSources(self._kube, None, form.namespace, place.cluster)
+            body = (await objects.list_objects("Topic")).get(form.topic)
+            place = replace(place, name=form.topic, body=body)
+        return place
+
     async def _find_schemas(self, form: TopicForm) -> RecordSchemas:
         @asynccontextmanager
         async def find() -> AsyncIterator[RecordSchemas]:
-            place = await locate_topic(self._kube, form.namespace, form.topic, form.cluster)
-            if place.name != form.topic:  # a Topic has this name, but stands for another topic
-                objects = ListingSources(self._kube, None, form.namespace, place.cluster)
-                body = (await objects.list_objects("Topic")).get(form.topic)
-                place = replace(place, name=form.topic, body=body)
-            yield await find_topic_schemas(self._kube, place)
+            yield await find_topic_schemas(self._kube, await self._find_place(form))
 
         async with self._sessions.borrow((form.namespace, form.cluster, form.topic), find) as schemas:
             return schemas
@@ -136,18 +142,26 @@ class KafkaRoutes:
         return response
 
     async def _send_steps(self, form: SearchForm, session: KafkaSession, response: web.StreamResponse) -> None:
-        selection, schemas = form.build_selection(), await self._find_schemas(form)
+        typed, schemas = form.build_selection(), await self._find_schemas(form)
+        try:
+            unevaluated = parse_unevaluated(form.unevaluated or None, typed)
+        except ValueError as error:
+            raise BrowseError(str(error)) from error
         start, end = form.start.strip() or None, form.end.strip() or None
         found = await resolve_range(
             session, form.topic, start, end, namespace=form.namespace, read_to_end=form.read_to_end
         )
-        found = await check_expression(selection, schemas.value, found)
+        found = await check_expression(typed, schemas.value, found)
+        context = SearchContext(self._kube, await self._find_place(form), session, form.topic, schemas, found)
+        selection = await context.resolve_selection(typed)
         if unseen := selection.describe_unseen_text(schemas.value):
             found = found.with_note(unseen)
         opening = {"readAs": session.identity, "range": found.as_json(), "notes": [*schemas.notes, *found.notes]}
         await response.write(encode_answer(opening) + b"\n")
         decoder, room, room_bytes, due = RecordDecoder(schemas), _SHOWN_RECORDS, _SHOWN_BYTES, 0.0
-        async with aclosing(search_topic(session, form.topic, found, selection, schemas.value)) as steps:
+        async with aclosing(
+            search_topic(session, form.topic, found, selection, schemas.value, unevaluated=unevaluated)
+        ) as steps:
             async for step in steps:
                 shown, progress = [], step.progress
                 for record in step.records[:room]:
@@ -163,12 +177,22 @@ class KafkaRoutes:
                     "excludeOnError": excludes_on_error(selection, progress),
                     "readToEnd": "--read-to-end" in flags,
                     "skipExpired": "--skip-expired" in flags,
+                    "asBytes": _export_bytes(selection),
                 }
-                line = {"progress": progress.as_json(), "summary": progress.describe(), "replay": replay}
+                line = {"progress": progress.as_json(), "summary": progress.describe()}
+                line |= {} if unevaluated else {"replay": replay}
                 line["times"] = progress.describe_times() or ""
-                if schemas.notes and progress.unjudged:
-                    line["notes"] = [*schemas.notes, *found.notes, OTHER_SCHEMAS]
+                more = [OTHER_SCHEMAS] if schemas.notes and progress.unjudged else []
+                more += await context.explain_result(selection, progress) if progress.ended else []
+                if more:
+                    line["notes"] = [*schemas.notes, *found.notes, *more]
                 await response.write(encode_answer(line | {"records": await _decode(decoder, shown)}) + b"\n")
+
+
+def _export_bytes(selection: SearchSelection) -> dict[str, Any] | None:
+    """A selection with bytes as `SelectedBytes`, which the page sends back with the form of a replay."""
+    words = {"keys": selection.keys, "keyPrefixes": selection.key_prefixes, "headers": selection.headers}
+    return {**{name: list(some) for name, some in words.items()}, "text": selection.text} if selection.hex else None
 
 
 async def _decode(decoder: RecordDecoder, records: Iterable[RawRecord]) -> list[dict[str, Any]]:

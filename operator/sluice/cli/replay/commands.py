@@ -214,6 +214,7 @@ def create(
     key_share: selects.KeyShare = None,
     header: selects.Header = None,
     text: selects.Text = None,
+    is_hex: selects.Hex = False,
     exclude_replayed: selects.ExcludeReplayed = False,
     provenance: Annotated[
         bool, typer.Option("--provenance", help="Add headers that say where each record comes from.")
@@ -289,6 +290,7 @@ def create(
         on_error,
         where=where,
         text=text,
+        hex=is_hex,
     )
     request = ReplayFlags(
         job,

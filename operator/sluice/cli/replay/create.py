@@ -103,6 +103,8 @@ def run_create(
     if request.dead_letters_of is not None and (request.redrive is None or not request.topics):
         request = _with_group(request, namespace, context)
     body = _validated_body(request)
+    if note := request.selection.describe_hex_as_text():
+        typer.echo(note, err=True)
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
         if not has_warned:

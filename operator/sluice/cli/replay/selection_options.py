@@ -24,6 +24,12 @@ Text = Annotated[
     str | None,
     typer.Option("--text", help="Only records whose value contains these bytes (UTF-8), as grep -F finds them."),
 ]
+Hex = Annotated[
+    bool,
+    typer.Option(
+        "--hex", help="A key, prefix, header's value or text that begins with 0x is bytes, as tail shows them."
+    ),
+]
 Where = Annotated[
     str | None,
     typer.Option("--where", metavar="CEL", help="Only records for which this expression (CEL) is true: value.a > 1."),

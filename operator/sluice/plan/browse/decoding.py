@@ -2,32 +2,27 @@
 
 from __future__ import annotations
 
-import json
-import math
 import re
 from base64 import b64encode
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
-from datetime import datetime, timedelta
-from decimal import Decimal
+from dataclasses import asdict, dataclass, field, replace
+from datetime import timedelta
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from sluice.api.choices import SchemaFormat
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_failure import RecordFailure, read_failure
-from sluice.plan.times import FIRST_TIME, format_rfc3339
-from sluice.schema.compiled import ExactValue, MisfitError
+from sluice.plan.browse.value_notation import export_value, format_json, list_lost_types
+from sluice.plan.times import FIRST_TIME
+from sluice.schema.compiled import MisfitError
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
 from sluice.schema.json_schema import parse_exactly
 from sluice.schema.schema import Schema
-from sluice.schema.tagged_values import untag
 from sluice.schema.versions import VersionFinder
 
 _BINARY: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f]")
 """Characters that text doesn't have, but numbers in binary do."""
-_DEEPEST: Final = 100
-"""Levels of a value that can be printed as JSON and YAML."""
 
 
 class DataForm(StrEnum):
@@ -55,6 +50,7 @@ class DecodedPart:
     """A key, a value, or a header's value.
 
     ``data``: a value of JSON; a string for text and hex. ``note``: why the topic's schema doesn't fit.
+    ``decoded``: the value as its schema has read it, of which ``data`` is the export.
     """
 
     form: DataForm
@@ -63,21 +59,32 @@ class DecodedPart:
     schema_id: int | str | None = None
     schema_version: int | None = None
     note: str | None = None
+    decoded: Any = field(default=None, compare=False)
+
+    def format_for_people(self) -> str:
+        """The value as JSON that ``topic produce`` takes, with the names of enums, and JSON's numbers in full."""
+        if self.decoded is None:
+            return format_json(self.data)
+        return format_json(self.decoded if self.form is DataForm.JSON else export_value(self.decoded, with_names=True))
 
     def as_json(self, name: str, *, as_text: bool = False) -> dict[str, Any]:
         """The part under the key ``name``, and further keys that begin with it.
 
-        ``…Base64`` has the bytes, if they can't be derived from what is shown.
+        ``…Base64`` has the bytes, if they can't be derived from what is shown. ``…Types`` has the types that
+        JSON doesn't tell, so that an edited value keeps them.
         """
         plain = self.form in (DataForm.TEXT, DataForm.HEX, DataForm.NULL)
-        is_exact = plain or (self.form is DataForm.JSON and format_json(self.data).encode() == self.raw)
+        is_json = self.form is DataForm.JSON
+        # Without its bytes, JSON's null would be written as a tombstone.
+        is_exact = plain or (is_json and self.data is not None and format_json(self.data).encode() == self.raw)
         optional = {
             "SchemaId": self.schema_id,
             "SchemaVersion": self.schema_version,
             "Note": self.note,
+            "Types": None if is_exact else dict(list_lost_types(self.decoded, is_json=is_json)) or None,
             "Base64": None if is_exact else b64encode(self.raw or b"").decode(),
         }
-        shown = {name: format_json(self.data) if as_text and not plain else self.data, f"{name}Form": self.form.value}
+        shown = {name: self.format_for_people() if as_text and not plain else self.data, f"{name}Form": self.form.value}
         return shown | {name + end: value for end, value in optional.items() if value is not None}
 
 
@@ -137,11 +144,6 @@ def format_timestamp(time_ms: int | None) -> str | None:
     return None
 
 
-def format_json(data: Any) -> str:
-    """A value as JSON without blanks."""
-    return json.dumps(data, ensure_ascii=False, separators=(",", ":"))
-
-
 def decode_plainly(raw: bytes | None, *, guess_json: bool = False) -> DecodedPart:
     """Bytes without a schema, as text or hex. With ``guess_json``, objects and arrays are parsed."""
     if raw is None:
@@ -171,36 +173,17 @@ def decode_part(
             frame, at = read_frame(raw, indexed=finder.indexed)
         version, writer = finder.find(frame), finder.find_writer(frame)
         is_json = version.text.format == SchemaFormat.JSON_SCHEMA
-        data = export_value(parse_exactly(raw[at:]) if is_json else writer.read_exactly(raw[at:]))
+        if version.text.format == SchemaFormat.AVRO:
+            from sluice.plan.browse.avro_notation import decode_avro  # late, as the formats themselves are
+
+            decoded = decode_avro(cast(Any, writer), raw[at:])
+        else:
+            decoded = parse_exactly(raw[at:]) if is_json else writer.read_exactly(raw[at:])
+        data = export_value(decoded)
     except MisfitError as error:
         note = f"the schema can't read it: {error}"
         return replace(decode_plainly(raw, guess_json=guess_json), schema_id=frame.name if frame else None, note=note)
     violation = writer.validate(raw[at:]) if is_json else None
     form = DataForm.JSON if is_json else DataForm(version.text.format)
-    return DecodedPart(form, data, raw, frame.name if frame else None, version.number, violation and violation[0])
-
-
-def export_value(value: Any, levels: int = _DEEPEST) -> Any:
-    """A decoded value in JSON's types. Times, bytes (Base64) and numbers that a double rounds become strings.
-
-    Raises:
-        MisfitError: it is nested too deeply.
-    """
-    if not levels:
-        raise MisfitError("it is nested too deeply to be shown")
-    match value:
-        case str() | int() | None:
-            return untag(value)
-        case dict():
-            return {k if isinstance(k, str) else json.dumps(k): export_value(v, levels - 1) for k, v in value.items()}
-        case list():
-            return [export_value(item, levels - 1) for item in value]
-        case float():
-            return value if math.isfinite(value) else json.dumps(value)
-        case datetime():
-            return format_rfc3339(value)
-        case timedelta():
-            return f"{Decimal(value // timedelta(microseconds=1)).scaleb(-6).normalize():f}s"
-        case ExactValue():
-            return value.text
-    return b64encode(value).decode()
+    schema_id = frame.name if frame else None
+    return DecodedPart(form, data, raw, schema_id, version.number, violation and violation[0], decoded)

@@ -2,44 +2,23 @@
 
 from __future__ import annotations
 
-import re
-from base64 import b64decode
+import json
 from contextlib import suppress
-from datetime import datetime, timedelta
-from decimal import Decimal
 from typing import Any, cast
 
 from sluice.api.choices import SchemaFormat
-from sluice.schema.avro import AvroSchema
-from sluice.schema.avro_encoding import AvroEncoder
-from sluice.schema.avro_types import AvroType
-from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError
+from sluice.plan.browse.value_notation import format_json
+from sluice.schema.compiled import MisfitError
 from sluice.schema.framing import Frame
 from sluice.schema.json_schema import parse_exactly
+from sluice.schema.texts import SchemaVersion
 from sluice.schema.versions import VersionFinder
 
 
 def encode_by_schema(text: str, finder: VersionFinder) -> bytes:
     """The bytes of JSON in the schema's current version, with its id in front if it is framed. Raises MisfitError."""
-    version, payload = finder.current, text.encode()
-    compiled = finder.compile(version)
-    if version.text.format == SchemaFormat.AVRO:
-        try:
-            payload = cast(AvroSchema, compiled).encode(parse_exactly(payload), _JsonAvroEncoder)
-        except MisfitError as error:
-            raise MisfitError(str(error).removesuffix(f"; {ROUNDING_ADVICE}")) from None
-    elif version.text.format == SchemaFormat.PROTOBUF:
-        from google.protobuf import json_format, message_factory
-
-        message = message_factory.GetMessageClass(cast(Any, compiled).message)()
-        if not isinstance(parse_exactly(payload), dict):
-            raise MisfitError("it isn't an object of JSON")
-        try:
-            payload = json_format.Parse(text, message).SerializePartialToString(deterministic=True)
-        except json_format.Error as error:
-            raise MisfitError(" ".join(str(error).split()).rstrip(".")) from None
-    if violation := compiled.validate(payload):
-        raise MisfitError(violation[1])
+    version = finder.current
+    payload = _encode_payload(text, finder, version)
     if not finder.framed:
         return payload
     if version.id is None:
@@ -47,26 +26,35 @@ def encode_by_schema(text: str, finder: VersionFinder) -> bytes:
     return Frame(version.id, finder.find_indexes(version)).encode() + payload
 
 
-class _JsonAvroEncoder(AvroEncoder):
-    """Takes strings for the types that JSON lacks."""
+def list_encodings(text: str, finder: VersionFinder, *, with_bare: bool) -> list[bytes]:
+    """The bytes that a key has in each version that it fits. A string needs no quotes, which a shell removes anyway.
 
-    def encode(self, of: AvroType, value: Any, where: str, is_default: bool = False, depth: int = 0) -> bytes:
-        types = of.parts if of.kind == "union" else [of]
-        if isinstance(value, ExactValue) and "." in value.text and all(one.logical != "decimal" for one in types):
-            value = value.near
-        elif isinstance(value, str) and not is_default and all(one.kind not in ("string", "enum") for one in types):
-            value = next((found for one in types if (found := _parse_string(one, value)) is not None), value)
-        return super().encode(of, value, where, is_default, depth)
+    ``with_bare``: also the bytes without an id in front, for records that have the id in a header.
+    """
+    texts, found = [text, format_json(text)], []
+    with suppress(MisfitError):
+        texts.append(format_json(parse_exactly(text.encode())))
+    for version in finder.versions:
+        for one in texts:
+            with suppress(MisfitError):
+                payload = _encode_payload(one, finder, version)
+                if version.id is not None:
+                    found.append(Frame(version.id, finder.find_indexes(version)).encode() + payload)
+                found += [payload] * with_bare
+    return list(dict.fromkeys(found))
 
 
-def _parse_string(of: AvroType, text: str) -> Any:
-    with suppress(ValueError, ArithmeticError):
-        if of.kind in ("bytes", "fixed") and of.logical not in ("decimal", "uuid"):
-            return b64decode(text, validate=True)
-        if of.kind in ("float", "double") and text in ("NaN", "Infinity", "-Infinity"):
-            return float(text)
-        if of.kind in ("int", "long") and of.logical and not re.search(r"\.[0-9]{6}0*[1-9]", text):
-            if of.day:
-                return timedelta(microseconds=int(Decimal(text.removesuffix("s")).scaleb(6)))
-            return datetime.fromisoformat(text)
-    return None
+def _encode_payload(text: str, finder: VersionFinder, version: SchemaVersion) -> bytes:
+    compiled, payload = cast(Any, finder.compile(version)), text.encode()
+    if version.text.format == SchemaFormat.AVRO:
+        from sluice.plan.browse.avro_notation import encode_avro
+
+        payload = encode_avro(compiled, parse_exactly(payload))
+    elif version.text.format == SchemaFormat.PROTOBUF:
+        from sluice.plan.browse.protobuf_notation import encode_protobuf
+
+        parse_exactly(payload)  # which refuses more than json does, such as a key that an object has twice
+        payload = encode_protobuf(compiled.message, json.loads(text))
+    if violation := compiled.validate(payload):
+        raise MisfitError(violation[1])
+    return payload

@@ -6,12 +6,18 @@ import codecs
 import json
 import re
 from base64 import b64decode
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
-from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, export_value, format_json
+from sluice.plan.browse import record_slips as slips
+from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, decode_plainly
 from sluice.plan.browse.encoding import encode_by_schema
+from sluice.plan.browse.hex_notation import format_hex, looks_like_hex, parse_word
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_keys import are_bytes
+from sluice.plan.browse.value_notation import export_value, format_json, restore_types
 from sluice.schema.compiled import MisfitError
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
 from sluice.schema.json_schema import parse_exactly
@@ -20,7 +26,9 @@ from sluice.schema.versions import VersionFinder
 Headers = tuple[tuple[str, bytes | None], ...]
 _LONGEST_LINE: Final = 32 * 2**20
 _FIELDS: Final = {"partition", "offset", "time", "timestamp", "headers", "deadLetter"} | {
-    name + end for name in ("key", "value") for end in ("", "Form", "Base64", "SchemaId", "SchemaVersion", "Note")
+    name + end
+    for name in ("key", "value")
+    for end in ("", "Form", "Base64", "SchemaId", "SchemaVersion", "Note", "Types")
 }
 _SHAPE: Final = '--input json takes a record a line, such as {"key": "a", "value": "b"}, as topic tail -o json prints'
 _MISREAD: Final = re.compile(r"[\0\ud800-\udfff]")
@@ -83,28 +91,42 @@ class LineSplitter:
 
 @dataclass(frozen=True)
 class InputFlags:
-    """The meaning of lines. ``key``, ``headers`` and ``partition`` hold for every record."""
+    """The meaning of lines. ``key``, ``headers`` and ``partition`` hold for every record.
+
+    ``hex``: a key or value that begins with ``0x`` is bytes.
+    """
 
     is_json: bool = False
     key: str | None = None
     separator: str | None = None
     headers: Headers = ()
     partition: int | None = None
+    hex: bool = False
 
 
 class RecordParser:
     """Makes records that fit the topic's schemas.
 
     Attributes:
-        uncompared: whether bytes were taken from Base64, without a schema to show that their JSON says the same.
+        notes: sentences on what may not have been meant in the lines so far, each once.
     """
 
-    def __init__(self, flags: InputFlags, schemas: RecordSchemas, *, framed_keys: bool = False) -> None:
+    def __init__(
+        self, flags: InputFlags, schemas: RecordSchemas, *, framed_keys: bool = False, sample: Sequence[RawRecord] = ()
+    ) -> None:
+        """``sample``: some of the topic's records, which show the form of its keys."""
         self._flags, self._framed_keys = flags, framed_keys
+        keys = [record.key for record in sample if record.key]
+        is_binary = bool(keys) and all(decode_plainly(key).form is DataForm.HEX for key in keys)
+        self._binary_key = keys[-1] if is_binary and not framed_keys and schemas.key is None else None
+        self._has_bytes = {
+            "key": are_bytes(keys) or schemas.key is not None,
+            "value": any(decode_plainly(record.value).form is DataForm.HEX for record in sample),
+        }
         self._finders = {
             name: VersionFinder(one) for name, one in (("key", schemas.key), ("value", schemas.value)) if one
         }
-        self.uncompared = False
+        self.notes: dict[str, None] = {}
 
     def parse(self, number: int, line: str) -> NewRecord:
         """The record in a line. Raises InputLineError."""
@@ -114,12 +136,36 @@ class RecordParser:
             raise InputLineError(number, _NOT_TEXT if isinstance(error, UnicodeError) else error) from None
 
     def _split(self, line: str) -> dict[str, Any]:
-        if (separator := self._flags.separator) is None:
-            return {"key": self._flags.key, "value": line}
-        key, found, value = line.partition(separator)
-        if not found:
-            raise ValueError(f"it has no {separator!r} after its key: correct the line, or --key-separator")
-        return {"key": key, "value": value}
+        key, value, separator = self._flags.key, line, self._flags.separator
+        has_key = key is not None or separator is not None
+        _refuse(slips.describe_wrong_input(line, has_key=has_key) or slips.describe_unfinished(line))
+        if separator is not None:
+            key, found, value = line.partition(separator)
+            if not found:
+                raise ValueError(f"it has no {separator!r} after its key: correct the line, or --key-separator")
+            _refuse(slips.describe_cut_key(line, key, separator) or slips.describe_unfinished(value))
+        if key is not None:
+            _refuse(slips.describe_doubtful_key(key) or slips.describe_false_tombstone(value))
+        fields: dict[str, Any] = {"key": key, "value": value}
+        for name, word in (("key", key), ("value", value)):
+            if word is not None and self._flags.hex and word.startswith("0x"):
+                fields |= {name: parse_word(word, is_hex=True).hex(), f"{name}Form": DataForm.HEX}
+        return fields
+
+    def _check_text(self, name: str, text: str) -> None:
+        """Refuse a text whose form isn't stated, where the topic's records show that bytes are meant."""
+        as_bytes = f'set "{name}Form": "hex", and leave out 0x' if self._flags.is_json else "add --hex"
+        as_text = f'If you mean the text, set "{name}Form": "text" with --input json'
+        if looks_like_hex(text) and self._has_bytes[name]:
+            raise ValueError(f"the {name} would be written as text, and the topic has bytes: {as_bytes}. {as_text}")
+        if name == "key" and self._binary_key:
+            example = format_hex(self._binary_key[:32])
+            raise ValueError(
+                f"the key is text, and the topic's keys are bytes, such as {example}: give it so, and {as_bytes}."
+                f" {as_text}"
+            )
+        if looks_like_hex(text):
+            self.notes[f"A {name} that begins with 0x was written as text. For bytes, {as_bytes}"] = None
 
     def _make_record(self, number: int, fields: dict[str, Any]) -> NewRecord:
         headers = [(one["name"], _to_bytes(_read_part(one, "value"))) for one in fields.get("headers") or ()]
@@ -127,17 +173,19 @@ class RecordParser:
         parts: list[bytes | None] = []
         for name, frame_header in (("key", KEY_HEADER), ("value", VALUE_HEADER)):
             given, finder = _read_part(fields, name), self._finders.get(name)
+            if isinstance(given, str) and f"{name}Form" not in fields:
+                self._check_text(name, given)
             if isinstance(given, bytes):
                 self._check_bytes(fields, name, given, dict(headers).get(frame_header))
             elif given is not None and finder is not None:
                 try:
-                    given = encode_by_schema(given, finder)
+                    given = _encode_key(given, finder) if name == "key" else encode_by_schema(given, finder)
                 except MisfitError as error:
                     remedy = f"Write it as JSON that fits the Topic's {finder.current.text.format} schema"
                     raise ValueError(f"the {name} is refused: {error}. {remedy}") from None
                 headers = [one for one in headers if one[0] != frame_header or not finder.framed]
             elif given is not None and name == "key" and self._framed_keys:
-                raise ValueError("the topic's keys have a schema that isn't known: give keyBase64 with --input json")
+                raise ValueError("the topic's keys have a schema that isn't known: give the key as 0x…, with --hex")
             parts.append(_to_bytes(given))
         timestamp = fields.get("timestamp")
         timestamp = -1 if timestamp is None and "timestamp" in fields else timestamp
@@ -152,17 +200,38 @@ class RecordParser:
             remedy = f"Remove {name}Base64, so that {name} is encoded" if has_both else "Correct it"
             raise ValueError(f"the {name} is refused: {found.note}. {remedy}")
         by_schema = f"{name}SchemaId" in fields or fields.get(f"{name}Form") in (DataForm.AVRO, DataForm.PROTOBUF)
+        shown = found.data
+        if finder is None and fields.get(f"{name}Form") == DataForm.JSON:
+            with suppress(MisfitError):  # a JSON Schema also shows scalars and long numbers as JSON
+                shown = export_value(parse_exactly(raw))
         if has_both and by_schema and finder is None:
-            self.uncompared = True
-        elif has_both and found.data != export_value(fields[name]):
+            note = "Bytes were taken from keyBase64 and valueBase64. Without a schema, a changed value is ignored"
+            self.notes[note] = None
+        elif has_both and shown != export_value(fields[name]):
             raise ValueError(f"{name} differs from the bytes in {name}Base64: remove the one that isn't meant")
+
+
+def _refuse(slip: str | None) -> None:
+    if slip is not None:
+        raise ValueError(slip)
+
+
+def _encode_key(text: str, finder: VersionFinder) -> bytes:
+    """A key that is a string needs no quotes, which a shell removes anyway."""
+    try:
+        return encode_by_schema(text, finder)
+    except MisfitError:
+        if not text.startswith(("{", "[", '"')):
+            with suppress(MisfitError):
+                return encode_by_schema(format_json(text), finder)
+        raise
 
 
 def _parse_fields(line: str) -> dict[str, Any]:
     try:
         fields = parse_exactly(line.encode())
     except MisfitError as error:
-        raise ValueError(f"{error}. {_SHAPE}") from None
+        raise ValueError(slips.describe_unfinished(line) or f"{error}. {_SHAPE}") from None
     if not isinstance(fields, dict) or fields.keys().isdisjoint({"value", "valueBase64"}):
         raise ValueError(f"it has no field value. {_SHAPE}")
     if unknown := sorted(fields.keys() - _FIELDS):
@@ -192,11 +261,15 @@ def _read_part(fields: dict[str, Any], name: str) -> bytes | str | None:
             return None if data is None else bytes.fromhex(data)
     except (TypeError, ValueError):
         raise ValueError(f"the {name} isn't valid {'Base64' if f'{name}Base64' in fields else 'hex'}") from None
+    if isinstance(data, str) and form in (None, DataForm.TEXT, DataForm.NULL):
+        return data
+    types = fields.get(f"{name}Types") or {}
+    if not isinstance(types, dict) or not all(isinstance(one, str) for one in types.values()):
+        raise ValueError(f'{name}Types has to be an object such as {{"/payload": "bytes"}}')
     try:
-        is_text = isinstance(data, str) and form in (None, DataForm.TEXT, DataForm.NULL)
-        return data if is_text else format_json(data)
-    except (TypeError, RecursionError):
-        raise ValueError(f"the {name} has a number that would be rounded: give its JSON as a string") from None
+        return format_json(restore_types(data, types, is_json=form != DataForm.AVRO) if types else data)
+    except RecursionError:
+        raise ValueError(f"the {name} is nested too deeply") from None
 
 
 def _to_bytes(given: bytes | str | None) -> bytes | None:

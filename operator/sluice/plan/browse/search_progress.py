@@ -5,13 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
+from sluice.api.choices import ExpressionProblem
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.replay.position.expression_problems import ProblemCount, describe_causes
 from sluice.plan.text import format_count
 from sluice.plan.times import format_ms
 
 OTHER_SCHEMAS: Final = "a replay may read schemas that this command doesn't know, and select more records"
 """The note of a search that lacked some schemas, and couldn't judge some records."""
+ALL_CAUSES: Final = "All"
 
 
 @dataclass(frozen=True)
@@ -21,6 +24,9 @@ class SearchProgress:
     Attributes:
         offsets: in the range. Of these, ``read`` were read, and ``deleted`` expired before the search got to them.
         unjudged: records for which the expression can't be evaluated; ``first_unjudged`` names one, and the cause.
+        problems: the same records, by cause.
+        unevaluated: set if the search lists such records as its matches: `ALL_CAUSES`, or their cause.
+        expired: Kafka had deleted the beginning of the range before the search.
         ended: None while the search runs.
         pinned: an open transaction hides the end of the range.
         times: the earliest and the latest timestamp of the matches; empty if none has one.
@@ -35,11 +41,14 @@ class SearchProgress:
     ended: Literal["EndOfRange", "Limit"] | None = None
     pinned: bool = False
     times: tuple[int, ...] = ()
+    problems: tuple[ProblemCount, ...] = ()
+    unevaluated: str | None = None
+    expired: bool = False
 
     @property
     def complete(self) -> bool:
         """Whether every record of the range was judged."""
-        return self.ended == "EndOfRange" and not (self.deleted or self.unjudged or self.pinned)
+        return self.ended == "EndOfRange" and not (self.deleted or self.unjudged or self.pinned or self.expired)
 
     def describe(self) -> str:
         """The number of matches, and how much of the range was read."""
@@ -66,12 +75,15 @@ class SearchProgress:
             gaps.append("the search stopped at its limit, and the range may have more matches")
         if self.deleted:
             gaps.append(f"Kafka deleted {format_count(self.deleted, 'offset')} of the range during the search")
+        if self.expired:
+            gaps.append("the range may have had more matches among the records that Kafka has deleted")
         if self.pinned:
             gaps.append("the range may have more matches behind the start of an open transaction")
         if self.unjudged:
             gaps.append(
-                f"the expression can't be evaluated for {format_count(self.unjudged, 'record')}, such as"
-                f" {self.first_unjudged}. Such records are left out"
+                f"the expression can't be evaluated for {format_count(self.unjudged, 'record')}:"
+                f" {describe_causes(self.problems)}. One is at {self.first_unjudged}. Such records are left out:"
+                f" topic search --unevaluated {ALL_CAUSES} lists them"
             )
         return gaps
 
@@ -83,18 +95,31 @@ class SearchProgress:
             "offsetsRead": self.read,
             "offsetsDeleted": self.deleted,
             "unjudged": self.unjudged,
+            "unjudgedCauses": {one.cause.value: one.records for one in self.problems},
             "ended": self.ended,
             "complete": self.complete,
             "gaps": self.list_gaps(),
         }
 
 
+def parse_unevaluated(text: str | None, selection: SearchSelection) -> str | None:
+    """Parse ``--unevaluated``: `ALL_CAUSES` or a cause, in any case. Raises ValueError."""
+    if text is None:
+        return None
+    if not selection.where:
+        raise ValueError("--unevaluated lists the records for which --where fails: set --where too")
+    causes = [ALL_CAUSES, *(one.value for one in ExpressionProblem if one is not ExpressionProblem.DIFFERENT_TYPES)]
+    if (cause := next((one for one in causes if one.lower() == text.lower()), None)) is None:
+        raise ValueError(f"--unevaluated {text} is no cause: set one of {', '.join(causes)}")
+    return cause
+
+
 def excludes_on_error(selection: SearchSelection, progress: SearchProgress) -> bool:
     """Whether the replay of a search needs ``onError: Exclude``, or would fail at a record that the search left out.
 
-    A search doesn't decode values that lack its text, so it can't tell whether a worker could.
+    A search doesn't decode values that lack its text or its bytes, so it can't tell whether a worker could.
     """
-    return bool(progress.unjudged or (selection.where and selection.text))
+    return bool(progress.unjudged or (selection.where and selection.cel != selection.where))
 
 
 def list_replay_flags(resolved: ResolvedRange, selection: SearchSelection, progress: SearchProgress) -> list[str]:
@@ -102,6 +127,7 @@ def list_replay_flags(resolved: ResolvedRange, selection: SearchSelection, progr
     pairs = [("--from", resolved.start), ("--to", resolved.end), *selection.list_flags()]
     pairs.append(("--on-error", "Exclude" if excludes_on_error(selection, progress) else None))
     switches = {
+        "--hex": selection.hex,
         "--exclude-replayed": selection.exclude_replayed,
         "--read-to-end": resolved.read_to_end,
         "--skip-expired": resolved.expired and (resolved.start or "").startswith("snapshot:"),

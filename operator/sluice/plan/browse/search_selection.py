@@ -9,6 +9,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.cel.regex import compile_regex
+from sluice.plan.browse.hex_notation import looks_like_hex, parse_word
 
 if TYPE_CHECKING:
     from sluice.schema.schema import Schema
@@ -19,7 +20,11 @@ _WRITTEN_IN_SEVERAL_WAYS: Final = re.compile(r'[^ -~]|" ?[:,]|[:,] ?"')
 
 @dataclass(frozen=True)
 class SearchSelection:
-    """Conditions as people type them; a record has to meet all. ``headers`` are ``NAME`` or ``NAME=VALUE``."""
+    """Conditions as people type them; a record has to meet all. ``headers`` are ``NAME`` or ``NAME=VALUE``.
+
+    ``hex``: a key, a prefix, a header's value or a text that begins with ``0x`` is bytes. The ReplayJob's fields for
+    keys and headers take only text, so an expression stands for such conditions.
+    """
 
     keys: Sequence[str] = ()
     key_prefixes: Sequence[str] = ()
@@ -30,15 +35,44 @@ class SearchSelection:
     _: KW_ONLY
     where: str | None = None
     text: str | None = None
+    hex: bool = False
+
+    def is_bytes(self, word: str) -> bool:
+        """Whether a word of this selection is in the notation of bytes."""
+        return self.hex and word.startswith("0x")
+
+    def encode(self, word: str) -> bytes:
+        """The bytes that a word of this selection stands for. Raises ValueError."""
+        return parse_word(word, is_hex=self.hex)
+
+    @property
+    def bytes_cel(self) -> str | None:
+        """The expression for the keys, prefixes and headers that are bytes."""
+        conditions = []
+        if any(map(self.is_bytes, self.keys)):
+            conditions.append(f"keyHex in {json.dumps([self.encode(key).hex() for key in self.keys])}")
+        if any(map(self.is_bytes, self.key_prefixes)):
+            begins = " || ".join(f'keyHex.startsWith("{self.encode(one).hex()}")' for one in self.key_prefixes)
+            conditions.append(f"keyHex != null && ({begins})")
+        for name, _, value in (header.partition("=") for header in self.headers):
+            if self.is_bytes(value):
+                values = f"headersHex[?{json.dumps(name, ensure_ascii=False)}].orValue([])"
+                conditions.append(f'"{self.encode(value).hex()}" in {values}')
+        return " && ".join(conditions) or None
 
     @property
     def cel(self) -> str | None:
-        """The one expression for ``text`` and ``where``."""
-        if not self.text:
-            return self.where or None
-        contains = f"valueText.contains({json.dumps(self.text, ensure_ascii=False)})"
-        ends_comment = "\n" if "//" in (self.where or "") else ""
-        return f"{contains} && ({self.where}{ends_comment})" if self.where else contains
+        """The one expression for bytes, ``text`` and ``where``."""
+        conditions = [self.bytes_cel] if self.bytes_cel else []
+        # valueText has U+FFFD for any invalid byte. The pairs of dots keep a match from beginning within a byte.
+        if self.text and (self.is_bytes(self.text) or "\ufffd" in self.text):
+            conditions.append(f'valueHex != null && valueHex.matches("^(..)*{self.encode(self.text).hex()}")')
+        elif self.text:
+            conditions.append(f"valueText.contains({json.dumps(self.text, ensure_ascii=False)})")
+        if self.where:
+            ends_comment = "\n" if "//" in self.where else ""
+            conditions.append(f"({self.where}{ends_comment})" if conditions else self.where)
+        return " && ".join(conditions) or None
 
     def list_flags(self) -> list[tuple[str, str]]:
         """The flags with a value that stand for this selection."""
@@ -58,14 +92,17 @@ class SearchSelection:
         Raises:
             ValueError: a flag can't be read, or two flags conflict.
         """
-        if self.text is not None and (not self.text or re.search("[\ud800-\udfff\ufffd]", self.text)):
+        if self.text is not None and (not self.text or re.search("[\ud800-\udfff]", self.text)):
             raise ValueError("--text is empty, or isn't UTF-8: set the characters that values have to contain")
         for flag, value in self.list_flags():
             if re.search("[\ud800-\udfff]", value):
                 raise ValueError(f"{flag} isn't UTF-8: a selection compares text")
             if (not value and flag != "--key") or (flag == "--header" and value.startswith("=")):
                 raise ValueError(f"{flag} {'has no name' if value else 'is empty'}: set it, or leave the flag out")
-        if self.text and self.where:
+        words = (*self.keys, *self.key_prefixes, *(one.partition("=")[2] for one in self.headers), self.text or "")
+        if self.hex and not any(map(self.is_bytes, words)):
+            raise ValueError("--hex is set, and no key, header's value or text begins with 0x: add that to the bytes")
+        if self.where and self.cel != self.where:
             _check_cel(self.where)  # by itself, since `a) || (b` would be valid in parentheses
         keys: dict[str, Any] = {
             "exact": list(self.keys),
@@ -76,9 +113,12 @@ class SearchSelection:
         key = {name: value for name, value in keys.items() if value}
         if len(key) > 1:
             raise ValueError("set only one of --key, --key-prefix, --key-regex and --key-share")
+        if any(map(self.is_bytes, (*self.keys, *self.key_prefixes))):
+            key = {}
         headers = [
             {"name": name, **({"exact": [value]} if separator else {})}
             for name, separator, value in (header.partition("=") for header in self.headers)
+            if not self.is_bytes(value)
         ]
         select = {"key": key, "headers": headers, "value": self.cel and {"cel": self.cel}}
         return {name: part for name, part in select.items() if part}
@@ -98,11 +138,13 @@ class SearchSelection:
 
     def check_keys(self, schema: Schema | None) -> None:
         """Raise `ValueError` if keys are compared from their first byte on, where this topic has a schema id."""
-        is_anchored = self.keys or self.key_prefixes or (self.key_regex or "").startswith(("^", "\\A"))
+        has_text = not all(map(self.is_bytes, (*self.keys, *self.key_prefixes)))
+        is_anchored = has_text or (self.key_regex or "").startswith(("^", "\\A"))
         if is_anchored and schema is not None and schema.key_framing == "Confluent":
             raise ValueError(
                 "this topic's keys have a schema id (spec.schema.keyFraming), and a selection compares a key's bytes,"
-                " not the key as it is shown: use --key-regex without ^, which finds a text anywhere in the key"
+                " not the key as it is shown: use --key-regex without ^, which finds a text anywhere in the key, or"
+                " give the bytes that topic tail shows, as in --hex --key 0x…"
             )
 
     def check_fields(self, schema: Schema | None) -> str | None:
@@ -116,9 +158,15 @@ class SearchSelection:
             raise ValueError(f"--where: {verdict.refusal}")
         return verdict.warning and f"--where: {verdict.warning}"
 
+    def describe_hex_as_text(self) -> str | None:
+        """A note if a key or a header's value looks like the bytes that ``topic tail`` shows, and is taken as text."""
+        words = (*self.keys, *self.key_prefixes, *(header.partition("=")[2] for header in self.headers))
+        word = None if self.hex else next(filter(looks_like_hex, words), None)
+        return word and f"{word} is compared as text: add --hex if you mean the bytes that topic tail shows so"
+
     def describe_unseen_text(self, schema: Schema | None) -> str | None:
         """A note if values may be shown with ``text`` in them, although their bytes don't have it."""
-        if not self.text:
+        if not self.text or self.is_bytes(self.text):
             return None
         if schema is not None and schema.format != "JSONSchema":
             return f"--text sees only the strings of {schema.format}: use --where for numbers and enums"

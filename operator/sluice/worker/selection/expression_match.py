@@ -162,6 +162,27 @@ def _headers(columns: RecordColumns, index: int, exactly: bool) -> dict[str, str
     }
 
 
+def _key_hex(columns: RecordColumns, index: int, _: bool) -> str | None:
+    size, at = int(columns.key_sizes[index]), int(columns.keys[index])
+    return None if size < 0 else columns.data[at : at + size].hex()
+
+
+def _value_hex(columns: RecordColumns, index: int, _: bool) -> str | None:
+    return (
+        None if columns.value_sizes[index] < 0 else columns.data[columns.values[index] : columns.count_at[index]].hex()
+    )
+
+
+def _headers_hex(columns: RecordColumns, index: int, _: bool) -> dict[str, list[str | None]]:
+    """All values of each header's name, in their order."""
+    data, found = columns.data, dict[str, list[str | None]]()
+    at, end, count = int(columns.headers_at[index]), int(columns.ends[index]), int(columns.counts[index])
+    for header in read_headers(data, at, end, count):
+        value = None if header.null else data[header.begin : header.end].hex()
+        found.setdefault(header.name.decode(errors="replace"), []).append(value)
+    return found
+
+
 def _timestamp(columns: RecordColumns, index: int, _: bool) -> datetime:
     try:
         return _EPOCH + timedelta(milliseconds=int(columns.timestamps[index]))
@@ -173,6 +194,9 @@ _PARTS: Final[dict[str, Callable[[RecordColumns, int, bool], Any]]] = {
     "key": _key,
     "valueText": _value_text,
     "headers": _headers,
+    "keyHex": _key_hex,
+    "valueHex": _value_hex,
+    "headersHex": _headers_hex,
     "timestamp": _timestamp,
     "offset": lambda columns, index, _: int(columns.offsets[index]),
 }

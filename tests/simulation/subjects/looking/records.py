@@ -2,9 +2,11 @@
 
 import asyncio
 import itertools
+import json
 import re
 import shlex
 import tempfile
+import zlib
 from collections import Counter
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -12,6 +14,7 @@ from unittest.mock import patch
 from kafka.partitioner.default import murmur2
 
 from sluice.cli.browse import record_produce
+from tests.simulation.kafka import NewRecord
 from tests.simulation.processes import CURRENT
 from tests.simulation.simulation import INTERRUPTED
 from tests.simulation.subject import Subject, action
@@ -22,6 +25,7 @@ from tests.simulation.subjects.topics import NAMES
 
 _HOUR_MS = 3_600_000
 _LINES = 8
+_CLIENTS = {"Java": lambda key: murmur2(key) & 0x7FFFFFFF, "librdkafka": zlib.crc32}
 
 
 def _is_large(record):
@@ -54,7 +58,7 @@ class Records(Subject):
         self._numbers = itertools.count()
         at_once = SimpleNamespace(Thread=lambda target, **_: SimpleNamespace(start=target))
         # Lines come a few at a time, as from a pipe, and without a thread, whose pace no seed decides.
-        self.simulation.keep(patch.multiple(record_produce, threading=at_once, _CHUNK_BYTES=50))
+        self.simulation.keep(patch.multiple(record_produce, threading=at_once, _CHUNK_BYTES=150))
 
     @action(
         8,
@@ -82,6 +86,10 @@ class Records(Subject):
             violate("a search shows only records that match", look)
         if not look.result.stderr.splitlines()[-1].startswith("found "):
             return
+        if look.is_still and "offset:4" in within and look.code != 3 and any(s[0] > 4 for s in look.before.spans):
+            violate("a search whose range Kafka has deleted ends with 3", look)
+        if not shown and within and look.is_still and not look.struck and "the topic has " not in look.result.stderr:
+            violate("a search that finds nothing in its range says what the topic has", look)
         if look.code == 3 and not (look.is_still and "--limit" not in flags):
             return
         was_under_way = look.struck == "Fetch" and meanwhile[0] == "deletion" and not until
@@ -163,7 +171,12 @@ class Records(Subject):
     def produce(self, name, lost_answer=None, meanwhile=None):
         """``lost_answer``: the number of the write whose answer doesn't arrive."""
         simulation, kafka, run = self.simulation, self.simulation.kafka, next(self._numbers)
-        lines = [f"key {line % 3}:line {run}.{line}" for line in range(1, _LINES + 1)]
+        count = len(kafka.topics[name].partitions)
+        # Traffic has the same keys in all partitions, so the lines have to name theirs.
+        lines = [
+            json.dumps({"key": f"key {line % 3}", "value": f"line {run}.{line}", "partition": line % 3 % count})
+            for line in range(1, _LINES + 1)
+        ]
         mark, writes, usual = len(kafka.journal), itertools.count(1), kafka.after_write
 
         def lose_answer(call):
@@ -173,7 +186,7 @@ class Records(Subject):
 
         with tempfile.NamedTemporaryFile("w") as file, patch.object(kafka, "after_write", lose_answer):
             print(*lines, sep="\n", file=file, flush=True)
-            flags = "--file", file.name, "--key-separator", ":"
+            flags = "--file", file.name, "--input", "json"
             look = simulation.person.run(name, meanwhile, "topic", "produce", name, *flags)
         written = [
             (change.subject[1], record.key, int(record.value.rpartition(b".")[2]))
@@ -197,6 +210,21 @@ class Records(Subject):
             violate("produce succeeds only if Kafka has acknowledged each line", details)
         if any(a[0] == b[0] and a[2] >= b[2] for a, b in itertools.combinations(written, 2)):
             violate("produce writes each line once and in order", details)
-        counts = len(look.before.spans), len(look.after.spans)
-        if any(at not in [(murmur2(key) & 0x7FFFFFFF) % count for count in counts] for at, key, _ in written):
-            violate("produce places keys as Java's producer does", details)
+        if any(at != line % 3 % len(look.before.spans) for at, _, line in written):
+            violate("produce writes to the partition that it is given", details)
+
+    @action(2, client=_CLIENTS, key=("customer 7", "customer 17", "customer 33"))
+    def delete_key(self, client, key):
+        """A tombstone for a topic that declares no partitioner."""
+        simulation, name = self.simulation, f"customers-{next(self._numbers)}"
+        if not simulation.person.is_calm():
+            return
+        simulation.kafka.create_topic(name, 6, {"retention.ms": "-1"}, replicas=1)
+        for other in (f"customer {number}" for number in range(40)):
+            simulation.kafka.produce(name, _CLIENTS[client](other.encode()) % 6, NewRecord(other, "{}"))
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(json.dumps({"key": key, "value": None}), file=file, flush=True)
+            look = simulation.person.run(name, None, "topic", "produce", name, "--file", file.name, "--input", "json")
+        places = [at[0] for at, one in look.after.readable.items() if one.key == key.encode()]
+        if look.code == 0 and places != places[:1] * 2:
+            simulation.violate("produce puts a key where the topic's writers do", f"{places} in {look}")

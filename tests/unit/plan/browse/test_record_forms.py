@@ -167,11 +167,11 @@ def test_damaged_values_and_lines_never_crash():
     [
         ('{"carrier": "UA"}', "it has no field value"),
         ('{"value": 1, "kee": "a"}', "'kee' is unknown"),
-        ("{", "it isn't JSON"),
+        ("}", "it isn't JSON"),
         ('{"value": "zz", "valueForm": "hex"}', "isn't valid hex"),
         ('{"value": {"a": 2}, "valueBase64": "eyJhIjogMX0="}', "value differs from the bytes in valueBase64"),
         ('{"value": 1, "time": "2013-01-01T00:00:00Z"}', "time only shows timestamp"),
-        ('{"value": [0.10000000000000000001]}', "would be rounded"),
+        ('{"value": 1, "valueTypes": [1]}', "valueTypes has to be an object"),
         ('{"value": 1, "headers": {"a": "b"}}', "headers has to be a list"),
     ],
 )

@@ -1,0 +1,114 @@
+"""Avro values as they are shown, and back. A union's branch is named where its value alone would select another."""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from functools import lru_cache
+from typing import Any, Final
+
+from sluice.plan.browse.value_notation import NamedBranch, export_value
+from sluice.schema.avro import AvroSchema
+from sluice.schema.avro_decoding import EPOCH, make_decoder
+from sluice.schema.avro_encoding import AvroEncoder, encode_number
+from sluice.schema.avro_types import AvroType
+from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
+
+_BELOW_MICROS: Final = re.compile(r"\.[0-9]{6}([0-9]*[1-9])")
+
+
+def decode_avro(schema: AvroSchema, payload: bytes) -> Any:
+    """As `AvroSchema.read_exactly`, with a `NamedBranch` where one is needed. Raises MisfitError."""
+    converted = schema.resolve(schema).convert(payload)
+    return _make_decoder(schema)(converted, 0, len(converted))
+
+
+def encode_avro(schema: AvroSchema, data: Any) -> bytes:
+    """The payload of parsed JSON. Raises MisfitError."""
+    try:
+        return schema.encode(data, _JsonAvroEncoder)
+    except MisfitError as error:
+        raise MisfitError(str(error).removesuffix(f"; {ROUNDING_ADVICE}")) from None
+
+
+@lru_cache(256)
+def _make_decoder(schema: AvroSchema) -> Callable[[bytes, int, int], Any]:
+    return make_decoder(schema.root, exactly=True, mark_branch=_mark_branch)
+
+
+def _mark_branch(union: AvroType, index: int, value: Any) -> Any:
+    if value is None or not _has_choice(union):
+        return value
+    with suppress(MisfitError):
+        encoded = _JsonAvroEncoder().encode(union, export_value(value, with_names=True), "")
+        if encoded.startswith(encode_number(index)):
+            return value
+    return NamedBranch(union.parts[index].name, value)
+
+
+def _has_choice(union: AvroType) -> bool:
+    return sum(branch.kind != "null" for branch in union.parts) > 1
+
+
+class _JsonAvroEncoder(AvroEncoder):
+    """Takes strings for the types that JSON lacks, and ``{"bytes": …}`` for a union's branch, as Avro's JSON has it."""
+
+    def encode(self, of: AvroType, value: Any, where: str, is_default: bool = False, depth: int = 0) -> bytes:
+        if is_default:
+            return super().encode(of, value, where, is_default, depth)
+        if of.kind == "union" and isinstance(value, dict) and len(value) == 1 and _has_choice(of):
+            for index, branch in enumerate(of.parts):
+                if branch.name in value:
+                    with suppress(MisfitError):  # it may still be a record or a map with this key
+                        return encode_number(index) + self.encode(branch, value[branch.name], where, False, depth + 1)
+        if of.kind == "union" and isinstance(value, str | ExactValue):
+            return self._choose_branch(of, value, where, depth + 1)
+        if isinstance(value, ExactValue) and "." in value.text and of.logical != "decimal":
+            value = value.near
+        elif isinstance(value, str):
+            with suppress(ValueError, ArithmeticError):
+                value = _parse_string(of, value)
+        return super().encode(of, value, where, False, depth)
+
+    def _choose_branch(self, union: AvroType, value: str | ExactValue, where: str, depth: int) -> bytes:
+        """A string is text if it can be, and a long number is a decimal."""
+        fitting: list[tuple[AvroType, bytes]] = []
+        errors = []
+        for index, branch in enumerate(union.parts):
+            try:
+                fitting.append((branch, encode_number(index) + self.encode(branch, value, where, False, depth)))
+            except MisfitError as error:
+                errors += [error] * (branch.kind != "null")
+        if not fitting:
+            place = f"it doesn't match the schema at {where or 'its top'}"
+            raise errors[0] if len(errors) == 1 else MisfitError(f"{place}: it fits no branch of {union}")
+        if isinstance(value, str):
+            fitting = [fit for fit in fitting if fit[0].kind in ("string", "enum")] or fitting
+        else:
+            fitting = [fit for fit in fitting if fit[0].logical == "decimal"] or fitting
+        if len(names := [branch.name for branch, _ in fitting if branch.is_named]) > 1:
+            both = f"at {where or 'its top'} it fits both {names[0]} and {names[1]}"
+            raise MisfitError(f'{both}; choose as in {{"{names[0]}": …}}')
+        return fitting[0][1]
+
+
+def _parse_string(of: AvroType, text: str) -> Any:
+    """The value that a string stands for in this type, or the string. Raises ValueError or ArithmeticError."""
+    if of.kind in ("bytes", "fixed") and of.logical not in ("decimal", "uuid"):
+        return b64decode(text, validate=True)
+    if of.kind in ("float", "double") and text in ("NaN", "Infinity", "-Infinity"):
+        return float(text)
+    if of.kind not in ("int", "long") or not of.logical:
+        return text
+    nanos = found[1].ljust(3, "0") if (found := _BELOW_MICROS.search(text)) else "000"
+    if len(nanos) > 3 or (found and not of.logical.endswith("nanos")):
+        return text
+    if of.day:
+        return timedelta(microseconds=int(Decimal(text.removesuffix("s")).scaleb(6)))
+    time = datetime.fromisoformat(text)
+    time = time.astimezone(UTC) if time.tzinfo else time.replace(tzinfo=UTC)
+    return keep_nanos(time, (time - EPOCH) // timedelta(microseconds=1) * 1000 + int(nanos))

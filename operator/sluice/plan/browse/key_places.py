@@ -1,0 +1,110 @@
+"""The partition of a key that ``topic produce`` writes: by the Topic's partitioner, or by where the topic's keys are.
+
+Compaction and order hold within a partition only. So a tombstone in another partition than its record deletes nothing.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from sluice.api.choices import Partitioner
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.text import format_count
+
+_HASHES: Final = (Partitioner.MURMUR2, Partitioner.CRC32, Partitioner.FNV1A)
+_KEYS_FOR_A_STRAY: Final = 10
+"""A partitioner is taken for that of the topic's writers if it misses at most one in so many keys."""
+_DECLARE: Final = "spec.partitioner in the Topic"
+
+
+class KeyPlacer:
+    """Places the keys of one topic.
+
+    Attributes:
+        notes: sentences on what was assumed for the keys so far, each once.
+    """
+
+    def __init__(
+        self,
+        partitions: int,
+        declared: Partitioner | None,
+        sample: Sequence[RawRecord] | None,
+        hash_key: Callable[[bytes, Partitioner], int],
+    ) -> None:
+        """``sample``: some of the topic's last records; None if they can't be read."""
+        self._count, self._declared, self._hash = partitions, declared, hash_key
+        self._seen: dict[bytes, set[int]] = defaultdict(set)
+        for record in sample or ():
+            if record.key and record.partition < partitions:  # clients spread empty keys as they like
+                self._seen[record.key].add(record.partition)
+        self.notes: dict[str, None] = {}
+        self._fitting: Sequence[Partitioner] = [declared or Partitioner.MURMUR2]
+        self._reason = ""
+        if declared is None and sample is None:
+            self._reason = (
+                "The topic's records can't be read, so keys were placed by Murmur2, Java's default. If its writers use"
+                f" another partitioner, set {_DECLARE}"
+            )
+        elif declared is None and self._seen:
+            self._fitting, self._reason = self._infer()
+
+    def _infer(self) -> tuple[Sequence[Partitioner], str]:
+        """The partitioners that may be the writers', and a note."""
+        places = [(key, partition) for key, partitions in self._seen.items() for partition in partitions]
+        missed = {
+            one: [(hashed, at) for key, at in places if (hashed := self._hash(key, one)) % self._count != at]
+            for one in _HASHES
+        }
+        fewest, seen = min(map(len, missed.values())), format_count(len(places), "key")
+        if fewest * _KEYS_FOR_A_STRAY <= len(places):
+            best = [one for one in _HASHES if len(missed[one]) == fewest]
+            if best[0] is Partitioner.MURMUR2 and not fewest:
+                return best, ""
+            share = f"{len(places) - fewest:,} of {seen}"
+            return best, f"Keys were placed by {best[0]}, which fits {share} in the topic. To be sure, set {_DECLARE}"
+        for one in _HASHES:
+            for former in range(1, self._count):
+                if all(hashed % former == at for hashed, at in missed[one]):
+                    return [one], (
+                        f"Keys were placed by {one}. Some in the topic are where it puts them with"
+                        f" {format_count(former, 'partition')}, so older records of a key may be in another partition"
+                    )
+        return [], "No known partitioner fits the topic's keys, so each key went to the partition that has it already"
+
+    def find(self, key: bytes) -> int | None:
+        """The partition of a key; None if that can't be told."""
+        if self._count == 1:
+            return 0
+        if self._declared is Partitioner.CUSTOM:
+            return None
+        found = {self._hash(key, one) % self._count for one in self._fitting} or self._seen.get(key, set())
+        if len(found) > 1 and Partitioner.MURMUR2 in self._fitting:
+            return self._hash(key, Partitioner.MURMUR2) % self._count
+        return next(iter(found)) if len(found) == 1 else None
+
+    def place(self, key: bytes, *, is_tombstone: bool = False) -> int:
+        """The partition of a key, with `notes` on what is uncertain about it. Raises ValueError if it can't be told."""
+        partition = self.find(key)
+        if partition is None and self._declared is Partitioner.CUSTOM:
+            raise ValueError("the Topic's partitioner is Custom: set --partition for this key")
+        if partition is None:
+            raise ValueError(
+                "the keys in the topic don't show which partitioner its writers use, so this key may go to another"
+                f" partition than its earlier records: set {_DECLARE}, or --partition (topic search --key shows it)"
+            )
+        if is_tombstone and partition not in (seen := self._seen.get(key, {partition})):
+            raise ValueError(
+                f"the tombstone would go to partition {partition} and delete nothing, since its key has records in"
+                f" partition {min(seen)}: set --partition {min(seen)}, or correct {_DECLARE}"
+            )
+        if self._count > 1 and self._reason:
+            self.notes[self._reason] = None
+        if any(self._hash(key, one) % self._count != partition for one in self._fitting[1:]):
+            few = "The topic has too few keys to show its writers' partitioner, so Murmur2, Java's default, was assumed"
+            self.notes[f"{few}. To be sure, set {_DECLARE}"] = None
+        if self._seen.get(key, {partition}) != {partition}:
+            elsewhere = "A key has earlier records in another partition, which its new record doesn't replace or delete"
+            self.notes[f"{elsewhere}: topic search --key shows them, and --partition writes there"] = None
+        return partition

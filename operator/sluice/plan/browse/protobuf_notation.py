@@ -1,0 +1,101 @@
+"""Protobuf messages from JSON: Protobuf's own, or as they are shown.
+
+The two differ in ``Any`` and ``FieldMask``, which are shown as plain messages, and in fields that the schema lacks.
+"""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from typing import Any, Final
+
+from google.protobuf import json_format, message_factory
+from google.protobuf.message import DecodeError
+
+from sluice.schema.compiled import MisfitError
+from sluice.schema.protobuf_values import UNKNOWN_FIELDS, is_map
+
+_ANY: Final = "google.protobuf.Any"
+_FIELD_MASK: Final = "google.protobuf.FieldMask"
+
+
+def encode_protobuf(descriptor: Any, data: Any) -> bytes:
+    """The payload of parsed JSON, as a message of this type. Raises MisfitError."""
+    if not isinstance(data, dict):
+        raise MisfitError("it isn't an object of JSON")
+    message: Any = message_factory.GetMessageClass(descriptor)()
+    try:
+        _fill(message, data)
+    except json_format.Error as error:
+        raise MisfitError(" ".join(str(error).split()).rstrip(".")) from None
+    except RecursionError:
+        raise MisfitError("it is nested too deeply") from None
+    payload: bytes = message.SerializePartialToString(deterministic=True)
+    return payload
+
+
+def _fill(message: Any, data: Any) -> None:
+    """The library parses all but inner messages, each of which may be in the shown form."""
+    descriptor = message.DESCRIPTOR
+    name = descriptor.full_name
+    message.SetInParent()
+    try:
+        if isinstance(data, dict) and UNKNOWN_FIELDS in data and not _has_own_json(descriptor):
+            data = dict(data)
+            message.MergeFromString(b64decode(data.pop(UNKNOWN_FIELDS), validate=True))
+        if name == _ANY and isinstance(data, dict) and data.keys() == {"type_url", "value"}:
+            message.type_url, message.value = data["type_url"], b64decode(data["value"], validate=True)
+        elif name == _FIELD_MASK and isinstance(data, dict) and data.keys() == {"paths"}:
+            if not isinstance(data["paths"], list):
+                raise TypeError("paths isn't a list")
+            message.paths.extend(data["paths"])
+        elif _has_own_json(descriptor) or name in (_ANY, _FIELD_MASK):
+            json_format.ParseDict(data, message, descriptor_pool=descriptor.file.pool)
+        elif isinstance(data, dict):
+            _fill_fields(message, data)
+        else:
+            raise TypeError("it isn't an object of JSON")
+    except (TypeError, ValueError, AttributeError, DecodeError) as error:
+        raise MisfitError(f"a {name} is invalid: {error}") from None
+
+
+def _has_own_json(descriptor: Any) -> bool:
+    """Whether a well-known type is written as the value that it stands for, such as a time."""
+    files = ("timestamp", "duration", "struct", "wrappers")
+    return descriptor.file.name in (f"google/protobuf/{file}.proto" for file in files)
+
+
+def _fill_fields(message: Any, data: dict[str, Any]) -> None:
+    descriptor = message.DESCRIPTOR
+    fields = {field.json_name: field for field in descriptor.fields} | dict(descriptor.fields_by_name)
+    named = [fields[key].name for key in data if key in fields]
+    if twice := next((name for name in named if named.count(name) > 1), None):
+        raise MisfitError(f"it has the field {twice} twice")
+    inner = {key: value for key, value in data.items() if key in fields and _holds_messages(fields[key], value)}
+    json_format.ParseDict({key: value for key, value in data.items() if key not in inner}, message)
+    for key, value in inner.items():
+        field = fields[key]
+        target = getattr(message, field.name)
+        if is_map(field):
+            for text, item in value.items():
+                _fill(target[_parse_map_key(field, text)], item)
+        elif field.is_repeated:
+            for item in value:
+                _fill(target.add(), item)
+        elif field.containing_oneof and message.WhichOneof(field.containing_oneof.name):
+            raise MisfitError(f"it sets two fields of the oneof {field.containing_oneof.full_name}")
+        else:
+            _fill(target, value)
+
+
+def _holds_messages(field: Any, value: Any) -> bool:
+    """Whether a field's JSON has the shape of messages. The library names what is wrong with other shapes."""
+    if is_map(field):
+        return isinstance(value, dict) and field.message_type.fields_by_name["value"].message_type is not None
+    return field.message_type is not None and (isinstance(value, list) if field.is_repeated else value is not None)
+
+
+def _parse_map_key(field: Any, text: str) -> str | int | bool:
+    key = field.message_type.fields_by_name["key"]
+    if key.type == key.TYPE_BOOL:
+        return bool(("false", "true").index(text))
+    return text if key.type == key.TYPE_STRING else int(text)

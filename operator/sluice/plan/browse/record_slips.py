@@ -1,0 +1,86 @@
+"""Lines for ``topic produce`` that can hardly be meant as they would be written. A record can't be taken back."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import suppress
+from typing import Final
+
+TOMBSTONE_ADVICE: Final = 'To write a tombstone, give {"key": "…", "value": null} with --input json'
+_AS_MEANT: Final = "If you mean it, give it as a string with --input json"
+_NULLS: Final = ("null", "NULL", "<null>")
+"""The ways in which other tools print a missing key or value."""
+_PRINTED_LINE: Final = re.compile(r"(\d{4}-\d\d-\d\dT[\d:.]+Z|no time)  \d+:\d+  key=")
+_XML_DECLARATION: Final = re.compile(r"<\?xml [^>]*\?>")
+_DECODER: Final = json.JSONDecoder()
+
+
+def describe_unfinished(text: str) -> str | None:
+    """The refusal of a document that goes on in the next line."""
+    text = text.strip()
+    if _XML_DECLARATION.fullmatch(text):
+        return "its XML goes on in the next line, and each line becomes a record: put each document into one line"
+    if not text.startswith(("{", "[")):
+        return None
+    try:
+        _DECODER.decode(text)
+    except json.JSONDecodeError as error:
+        if error.pos == len(text):
+            return (
+                "its JSON goes on in the next line, and each line becomes a record: put each document into one line,"
+                " as jq -c . does (jq -c '.[]' for the items of a list)"
+            )
+    except (ValueError, RecursionError):  # a number or a nesting beyond Python's limits shows no slip
+        return None
+    return None
+
+
+def describe_wrong_input(line: str, *, has_key: bool) -> str | None:
+    """The refusal of a plain line that describes a record, or that has a shell's quotes around it."""
+    if _PRINTED_LINE.match(line):
+        return "it is a line as topic tail prints it for people: use topic tail -o json, and --input json here"
+    if line.startswith("'") and line.rstrip().endswith("}'") and "{" in line:
+        return f"it has a shell's quotes around it, which cmd.exe doesn't remove: leave them out. {_AS_MEANT}"
+    fields = None
+    if line.startswith("{") and '"value"' in line:
+        with suppress(ValueError, RecursionError):
+            fields = _DECODER.decode(line)
+    if isinstance(fields, dict):
+        is_printed = fields.keys() >= {"partition", "offset", "keyForm", "valueForm"}
+        if is_printed or (not has_key and fields.keys() == {"key", "value"} and fields["value"] is None):
+            return "it describes a whole record, and would become the value of another: add --input json"
+    return None
+
+
+def describe_cut_key(line: str, key: str, separator: str) -> str | None:
+    """The refusal of a line whose first separator is inside of JSON."""
+    if not line.startswith(("{", "[", '"')):
+        return None
+    with suppress(ValueError, RecursionError):
+        if (end := _DECODER.raw_decode(line)[1]) > len(key):
+            if not line[end:].strip():
+                return "it is one document of JSON, and has no key before it: add one, or leave out --key-separator"
+            return (
+                f"its key is JSON, and would be cut at the {separator!r} inside: choose a separator that keys don't"
+                r" have, such as --key-separator '\t' for a tab"
+            )
+    return None
+
+
+def describe_doubtful_key(key: str) -> str | None:
+    """The refusal of a key that most likely differs from the one that is meant."""
+    if not key or key in _NULLS:
+        what = f"the text {key}" if key else "empty"
+        return f"the key is {what}, which isn't the same as no key: set a key, or none at all. {_AS_MEANT}"
+    if key != key.strip().strip("\ufeff"):
+        return f"the key {json.dumps(key)} has a blank or an invisible character at an end: remove that. {_AS_MEANT}"
+    return None
+
+
+def describe_false_tombstone(value: str) -> str | None:
+    """The refusal of a value with a key, which other tools take for a tombstone."""
+    if value.strip() and value.strip() not in _NULLS:
+        return None
+    what = f"the text {value.strip()}" if value.strip() else "empty"
+    return f"the value is {what}, which is no tombstone, and deletes nothing. {TOMBSTONE_ADVICE}. {_AS_MEANT}"

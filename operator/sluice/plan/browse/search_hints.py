@@ -1,0 +1,116 @@
+"""Sentences on what a topic has, for a search that has found nothing. They quote records, so only readers get them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import Final
+from uuid import UUID
+
+from sluice.plan.browse.decoding import DataForm, DecodedPart, DecodedRecord
+from sluice.plan.browse.hex_notation import format_hex, looks_like_hex
+from sluice.plan.browse.record_text import format_key, format_part, quote_word
+from sluice.plan.browse.search_range import ResolvedRange
+from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.text import format_count, join_some
+from sluice.plan.times import format_ms
+
+_EXAMPLES: Final = 3
+_LONGEST_EXAMPLE: Final = 200
+_MOST_NAMES: Final = 10
+
+
+def describe_extent(whole: ResolvedRange, times: Sequence[int]) -> str:
+    """The times and offsets of all that a topic has. ``times``: those of its oldest and newest records, if any."""
+    filled = [span for span in whole.spans if span.start < span.end]
+    if not filled:
+        return f"the topic has no records{' any more' if any(span.start for span in whole.spans) else ''}"
+    offsets = f"offsets {min(span.start for span in filled):,} to {max(span.end for span in filled) - 1:,}"
+    if not times:
+        return f"the topic has {offsets}, and no record with a timestamp"
+    return f"the topic has records from {format_ms(min(times))} to {format_ms(max(times))}, at {offsets}"
+
+
+def describe_sample(selection: SearchSelection, sample: Sequence[DecodedRecord]) -> Iterator[str]:
+    """The form of the keys, headers and values that a selection asks about, and what may have been meant."""
+    if not sample:
+        return
+    among = f"among {format_count(len(sample), 'recent record')}"
+    if selection.keys or selection.key_prefixes or selection.key_regex or selection.key_share:
+        keys = [record.key for record in sample]
+        if examples := _list_examples([format_key(key) for key in keys if key.raw is not None]):
+            words = [word for word in (*selection.keys, *selection.key_prefixes) if not selection.is_bytes(word)]
+            yield f"keys look like {examples}{_suggest('--key', words, keys)}"
+        else:
+            yield f"there is no key {among}: --where 'key == null' finds records without one"
+    for header in selection.headers:
+        yield _describe_header(header, selection, sample, among)
+    if selection.text or selection.where:
+        value = next((record.value for record in reversed(sample) if record.value.raw is not None), None)
+        yield f"a value looks like {_cut(format_part(value))}" if value else f"there are only tombstones {among}"
+        if looks_like_hex(selection.text or "") and not selection.hex:
+            yield f"--text {selection.text} was compared as text: add --hex for these bytes"
+
+
+def _describe_header(header: str, selection: SearchSelection, sample: Sequence[DecodedRecord], among: str) -> str:
+    name, equals, value = header.partition("=")
+    if parts := [part for record in sample for other, part in record.headers if other == name]:
+        examples = _list_examples(list(map(format_part, parts)))
+        words = [value] if equals and not selection.is_bytes(value) else []
+        return f"header {quote_word(name)} has values such as {examples}{_suggest(name, words, parts)}"
+    names = sorted({other for record in sample for other, _ in record.headers})
+    if not names:
+        return f"there is no header {among}"
+    listed = join_some([_cut(quote_word(other)) for other in names], _MOST_NAMES)
+    seen = f"there is no header {quote_word(name)} {among}, which have {listed}"
+    for other in sorted(names, key=len, reverse=True):
+        if name.casefold().strip() == other.casefold():
+            return f"{seen}. Did you mean {other}{equals}{value}?"
+        if header.startswith((f"{other}:", f"{other} ")):
+            return f"{seen}. Did you mean {other}={header[len(other) :].lstrip(': =')}?"
+    return seen
+
+
+def _suggest(subject: str, words: Sequence[str], parts: Sequence[DecodedPart]) -> str:
+    """A further sentence if a typed word seems to stand for something else. ``subject``: --key, or a header's name."""
+    binary = [part.raw for part in parts if part.form is DataForm.HEX and part.raw]
+    for word in words:
+        if any(word.encode() == part.raw for part in parts):
+            continue
+        if word == "null":
+            missing = "key == null" if subject == "--key" else f"null in headersHex[?{subject!r}].orValue([])"
+            return f'. To find those that are null, use --where "{missing}"'
+        for part in parts:
+            if part.form is DataForm.TEXT and _simplify(part.data) == _simplify(word):
+                return f". Did you mean {_cut(format_key(part))}?"
+        if looks_like_hex(word):
+            return ". 0x… was compared as text: add --hex for these bytes" if binary else ""
+        if binary and (meant := _guess_bytes(word, {len(one) for one in binary})):
+            return f". Did you mean {format_hex(meant)}?"
+        if binary:
+            return ". Give bytes as 0x…"
+    return ""
+
+
+def _guess_bytes(word: str, sizes: set[int]) -> bytes | None:
+    """The bytes of a number or a UUID as Java's serializers write them, or of hex without its prefix."""
+    if len(sizes) > 1:
+        return None
+    (size,) = sizes
+    if looks_like_hex(f"0x{word}") and len(word) == 2 * size:
+        return bytes.fromhex(word)
+    with suppress(ValueError, OverflowError):
+        return UUID(word).bytes if size == 16 else int(word).to_bytes(size, signed=True) if size in (2, 4, 8) else None
+    return None
+
+
+def _simplify(text: str) -> str:
+    return text.strip("\"' \t\r\n\ufeff").casefold()
+
+
+def _list_examples(texts: Sequence[str]) -> str:
+    return ", ".join(map(_cut, list(dict.fromkeys(reversed(texts)))[:_EXAMPLES]))
+
+
+def _cut(text: str) -> str:
+    return text if len(text) <= _LONGEST_EXAMPLE else f"{text[:_LONGEST_EXAMPLE]}..."

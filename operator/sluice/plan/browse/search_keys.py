@@ -1,0 +1,80 @@
+"""Keys and headers that are typed as ``topic tail`` shows them, turned into the bytes that the topic has."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from sluice.plan.browse.decoding import RecordSchemas
+from sluice.plan.browse.hex_notation import format_hex, looks_like_hex
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.record_text import is_plain
+from sluice.plan.browse.search_selection import SearchSelection
+from sluice.schema.framing import KEY_HEADER
+from sluice.schema.versions import VersionFinder
+
+_HEX_AS_TEXT: Final = re.compile(rb"0x[0-9a-fA-F]{2}")
+
+
+def needs_sample(selection: SearchSelection, schemas: RecordSchemas) -> bool:
+    """Whether the meaning of a selection depends on what the topic's records look like."""
+    values = (header.partition("=")[2] for header in selection.headers)
+    may_be_bytes = not selection.hex and any(map(looks_like_hex, (*selection.keys, *selection.key_prefixes, *values)))
+    return may_be_bytes or (schemas.key is not None and not all(map(selection.is_bytes, selection.keys)))
+
+
+def resolve_words(selection: SearchSelection, schemas: RecordSchemas, sample: Sequence[RawRecord]) -> SearchSelection:
+    """The selection with ``hex``, if it has a key with a schema, or ``0x…`` where the topic has bytes and no such text.
+
+    Raises:
+        ValueError: a key doesn't fit the schema of keys.
+    """
+    binary_keys = schemas.key is not None or are_bytes(record.key for record in sample)
+    has_bytes = selection.hex
+
+    def resolve(word: str, *, is_binary: bool) -> str:
+        nonlocal has_bytes
+        if selection.hex or not word.startswith("0x"):
+            return word
+        if is_binary and looks_like_hex(word):
+            has_bytes = True
+            return word
+        return format_hex(word.encode())  # so that it stays text beside a word that is bytes
+
+    keys = []
+    for key in selection.keys:
+        if schemas.key is None or looks_like_hex(key) or selection.is_bytes(key):
+            keys.append(resolve(key, is_binary=binary_keys))
+        if schemas.key is not None and not selection.is_bytes(key):
+            keys += map(format_hex, _encode_key(key, VersionFinder(schemas.key), sample))
+            has_bytes = True
+    prefixes = [resolve(prefix, is_binary=binary_keys) for prefix in selection.key_prefixes]
+    headers = []
+    for name, equals, value in (header.partition("=") for header in selection.headers):
+        seen = (data for record in sample for other, data in record.headers if other == name)
+        headers.append(name + equals + resolve(value, is_binary=are_bytes(seen)))
+    text = selection.text and resolve(selection.text, is_binary=False)
+    if not has_bytes:
+        return selection
+    return replace(selection, keys=keys, key_prefixes=prefixes, headers=headers, text=text, hex=True)
+
+
+def are_bytes(parts: Iterable[bytes | None]) -> bool:
+    """Whether some are shown as ``0x…``, and none is a text in that notation."""
+    present = [part for part in parts if part]
+    return not all(map(is_plain, present)) and not any(map(_HEX_AS_TEXT.match, present))
+
+
+def _encode_key(key: str, finder: VersionFinder, sample: Sequence[RawRecord]) -> list[bytes]:
+    from sluice.plan.browse.encoding import list_encodings
+
+    has_id_in_header = any(name == KEY_HEADER for record in sample for name, _ in record.headers)
+    encodings = list_encodings(key, finder, with_bare=has_id_in_header)
+    if not encodings and not looks_like_hex(key):
+        raise ValueError(
+            f"--key {key} fits no version of the {finder.current.text.format} schema of this topic's keys: give the key"
+            " as topic tail shows it, in JSON or as 0x…"
+        )
+    return encodings

@@ -1,0 +1,110 @@
+"""Decoded values in JSON's notation: for programs, and with the names of enums and of unions' branches for people."""
+
+from __future__ import annotations
+
+import json
+import math
+from base64 import b64encode
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from decimal import Decimal
+from typing import Any, Final
+
+from sluice.plan.times import format_rfc3339
+from sluice.schema.compiled import ExactValue, MisfitError
+from sluice.schema.json_schema import parse_exactly
+from sluice.schema.tagged_values import ProtobufEnum, untag
+
+_DEEPEST: Final = 100
+"""Levels of a value that can be printed as JSON and YAML."""
+_NUMBER: Final = "number"
+
+
+@dataclass(frozen=True, slots=True)
+class NamedBranch:
+    """A value of an Avro union whose JSON alone would be taken for another branch than ``name``."""
+
+    name: str
+    value: Any
+
+
+def export_value(value: Any, levels: int = _DEEPEST, *, with_names: bool = False) -> Any:
+    """A decoded value in JSON's types. Times, bytes (Base64) and numbers that a double rounds become strings.
+
+    ``with_names``: Protobuf's enums become their names, and a `NamedBranch` becomes ``{name: value}``.
+
+    Raises:
+        MisfitError: it is nested too deeply.
+    """
+    if not levels:
+        raise MisfitError("it is nested too deeply to be shown")
+    match value:
+        case ProtobufEnum() if with_names and value.name is not None:
+            return value.name
+        case str() | int() | None:
+            return untag(value)
+        case dict():
+            return {
+                key if isinstance(key, str) else json.dumps(key): export_value(item, levels - 1, with_names=with_names)
+                for key, item in value.items()
+            }
+        case list():
+            return [export_value(item, levels - 1, with_names=with_names) for item in value]
+        case float():
+            return value if math.isfinite(value) else json.dumps(value)
+        case datetime():
+            return format_rfc3339(value)
+        case timedelta():
+            return f"{Decimal(value // timedelta(microseconds=1)).scaleb(-6).normalize():f}s"
+        case ExactValue():
+            return value.text
+        case NamedBranch():
+            inner = export_value(value.value, levels, with_names=with_names)
+            return {value.name: inner} if with_names else inner
+    return b64encode(value).decode()
+
+
+def format_json(data: Any) -> str:
+    """A value as JSON without blanks. The long numbers of `parse_exactly` keep all their digits."""
+    try:
+        return json.dumps(data, ensure_ascii=False, separators=(",", ":"))
+    except TypeError:
+        if isinstance(data, dict):
+            return "{" + ",".join(f"{format_json(key)}:{format_json(item)}" for key, item in data.items()) + "}"
+        if isinstance(data, list):
+            return "[" + ",".join(map(format_json, data)) + "]"
+        if isinstance(data, ExactValue):
+            return data.text
+        raise
+
+
+def list_lost_types(value: Any, *, is_json: bool, pointer: str = "") -> Iterator[tuple[str, str]]:
+    """The JSON pointer and the type of each part that would get another type if its export were encoded again."""
+    if isinstance(value, NamedBranch):
+        yield pointer, value.name
+        value = value.value
+    if isinstance(value, ExactValue) and is_json:
+        yield pointer, _NUMBER
+    for key, item in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
+        if isinstance(item, dict | list | NamedBranch | ExactValue):
+            step = str(key).replace("~", "~0").replace("/", "~1")
+            yield from list_lost_types(item, is_json=is_json, pointer=f"{pointer}/{step}")
+
+
+def restore_types(data: Any, types: Mapping[str, str], *, is_json: bool, pointer: str = "") -> Any:
+    """An exported value, which may have been edited, with the types of `list_lost_types`. Raises MisfitError."""
+
+    def restore(key: str | int, item: Any) -> Any:
+        step = str(key).replace("~", "~0").replace("/", "~1")
+        return restore_types(item, types, is_json=is_json, pointer=f"{pointer}/{step}")
+
+    if isinstance(data, dict):
+        data = {key: restore(key, item) for key, item in data.items()}
+    elif isinstance(data, list):
+        data = [restore(index, item) for index, item in enumerate(data)]
+    if pointer not in types or data is None:
+        return data
+    if not is_json:
+        return {types[pointer]: data}
+    return parse_exactly(data.encode()) if isinstance(data, str) else data
