@@ -16,7 +16,8 @@ from tests.integration.support.replica import running_replica
 from tests.integration.support.waiting import eventually
 from tests.integration.support.world import World
 from tests.support.helm import Helm
-from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, TOPIC, make_manifest
+from tests.unit.cel.typed_orders import PROTOBUF
+from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, NOON, TOPIC, make_manifest, start_replay
 
 
 async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig: Path, tmp_path: Path, capsys):
@@ -38,6 +39,12 @@ async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig
     async def is_judged_in_time(body):
         """The webhook admits a schema that takes too long, but keeps what it has compiled."""
         return "wasn't checked" not in (await apply(body, "apply --dry-run=server")).stderr
+
+    def select_orders(cel):
+        return make_paused("ReplayJob", "open", start_replay(NOON, select={"value": {"cel": cel}}))
+
+    async def knows_the_schema():
+        return "Did you mean" in (await apply(select_orders("value.nam == ''"), "create --dry-run=server")).stderr
 
     demo = make_paused("MessagingCluster", "demo", CLUSTER)
     old = [make_paused(kind, f"n{at}", spec) for at, (kind, spec, _, _) in enumerate(CHANGES) if spec]
@@ -63,3 +70,11 @@ async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig
                 said = " ".join(found["message"] for found in errors if found["name"] == body["metadata"]["name"])
                 assert bool(done.returncode) == bool(said) == bool(words), (body, done.stderr, said)
                 assert not words or (words in said and words in done.stderr), (body, done.stderr, said)
+
+            schema = {"format": "Protobuf", "definition": PROTOBUF.definition}
+            assert (await apply(make_paused("Topic", "orders", TOPIC | {"schema": schema}))).returncode == 0
+            await eventually(knows_the_schema)
+            refused = await apply(select_orders("value.status != 'SHIPED'"))
+            assert refused.returncode == 1
+            assert refused.stderr.strip().endswith("Did you mean: value.status != 'SHIPPED'")
+            assert (await apply(select_orders("value.status != 'SHIPPED'"))).returncode == 0
