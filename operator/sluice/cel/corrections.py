@@ -114,6 +114,8 @@ def _list_corrections(whole: TypedPart, sign: str, field: TypedPart, other: Type
         yield field.wrap("double")  # as text, 9 would be above 10
     elif field.syntax.name == "string" and isinstance(value, str) and other.syntax.kind == "constant":
         yield field.replace(field.text.replace("string", "enumName", 1))
+    elif float in field.kinds and value == "NaN" and sign in ("==", "!="):  # NaN alone differs from itself
+        yield whole.replace(f"{field.text} {'!=' if sign == '==' else '=='} {field.text}")
     elif other.syntax.kind == "constant":
         literals = (_convert_constant(value, other.text, one) for one in drop_rare(field.types))
         yield from (other.replace(literal) for literal in literals if literal is not None)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime
 from enum import Enum
 from typing import Final, NamedTuple
 
@@ -19,6 +20,8 @@ from sluice.cel.syntax import Syntax
 from sluice.schema.value_types import ANY, BOOL, INT, NULL, Types, ValueType, is_unknown, make_list_type, unite
 
 _ORDERS: Final = ("<", "<=", ">", ">=")
+_TIME_AS_NUMBER: Final = ". For a timestamp's seconds since 1970 write int(…), and for its milliseconds int(…) * 1000"
+"""Advice in place of a correction, which would have to guess the number's unit."""
 
 
 class FixedResult(Enum):
@@ -160,7 +163,7 @@ class _TypeChecker:
             if any(one.kind is list for one in containers) and name is not None:
                 why += f": test its items, as in {parent.text}.exists(item, has(item.{name}))"
             elif containers:
-                why += f" whose keys are {rules.describe_kinds(_get_key_types(containers[0]))} each"
+                why += f", and each of its keys is {rules.describe_kinds(_get_key_types(containers[0]))}"
             keys = self._make_part(node, _get_key_types(containers[0])) if containers and not follows_dot else None
             self._report(node, need, result, why, keys and corrections.correct_comparison(keys, "in", keys, key))
         return found or ANY
@@ -328,4 +331,6 @@ def _describe_operands(*operands: TypedPart) -> str:
     kinds |= {int, str} if any(alternative.names for one in varying for alternative in one.types) else set()
     described = [f"{one.text} is {rules.describe_types(one.types)}" for one in varying]
     constants = (one for one in operands if one.syntax.kind == "constant" and not one.kinds & kinds)
-    return ", and ".join([*described, *(f"{one.text} is {rules.describe_kinds(one.types)}" for one in constants)])
+    described += (f"{one.text} is {rules.describe_kinds(one.types)}" for one in constants)
+    counts_time = {frozenset(one.kinds - {float}) for one in varying} == {frozenset({int}), frozenset({datetime})}
+    return ", and ".join(described) + _TIME_AS_NUMBER * counts_time

@@ -32,6 +32,7 @@ def read_suggestion(message):
         ("Avro", "value.count == 1.5", None),
         ("Avro", "value.amount >= '19.99'", "value.amount >= 19.99"),
         ("Avro", "value.weight == 19.99", "value.weight == 19.989999771118164"),
+        ("Avro", "value.weight == 'NaN'", "value.weight != value.weight"),
         ("Avro", "value.paid == 'true'", "value.paid == true"),
         ("Avro", "value.token == 'abc'", "value.token == b'abc'"),
         ("Avro", "value.token == '/wA='", r"value.token == b'\xff\x00'"),
@@ -150,6 +151,10 @@ def test_a_refusal_says_what_the_field_is():
     assert check("Avro", "value.coupon == 17").refusal.startswith(
         "value.coupon == 17 is never true, because value.coupon is a string or null, and 17 is a number."
     )
+
+
+def test_the_unit_of_a_number_that_is_compared_with_a_time_isnt_guessed():
+    assert check("Avro", "value.count > timestamp('2026-11-01T00:00:00Z')").refusal.endswith("int(…) * 1000")
 
 
 def test_a_long_expression_isnt_repeated_in_its_refusal():

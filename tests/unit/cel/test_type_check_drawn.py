@@ -23,7 +23,7 @@ from sluice.schema.value_types import NULL, find_value_types
 from tests.unit.cel.typed_orders import PROTOBUF
 from tests.unit.schema import test_json_properties as json_drawing
 from tests.unit.schema import test_protobuf_properties as protobuf_drawing
-from tests.unit.schema.avro_drawing import SchemaDrawing, parse_plainly, write
+from tests.unit.schema.avro_drawing import LOGICAL, SchemaDrawing, parse_plainly, write
 
 SCHEMAS = int(os.environ.get("SLUICE_TEST_SCHEMAS", "40"))
 NOON = datetime(2026, 11, 1, 12, tzinfo=UTC)
@@ -59,8 +59,8 @@ def list_literals(value):
         return ["b'" + "".join(f"\\x{byte:02x}" for byte in value) + "'"]
     if hasattr(value, "numbers"):  # an enum
         return [str(value.number), *(repr(name) for name, number in value.numbers.items() if number == value.number)]
-    if type(value) in (int, float):
-        return [f"{value}{'u' * (type(value) is int and value >= 2**63)}", repr(float(value))]
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        return [f"{value + 0}{'u' * (type(value) is int and value >= 2**63)}", repr(float(value))]
     return [json.dumps(value, ensure_ascii=False)] if isinstance(value, str | bool) else CONSTANTS
 
 
@@ -147,6 +147,8 @@ def test_avro():
     seen = Counter()
     for seed in range(SCHEMAS):
         drawing = SchemaDrawing(seed)
+        if seed % 5 == 0:  # these are seldom drawn, and some are read as one of two types
+            drawing.writer["fields"] = [{"name": f"n{number}", "type": one} for number, one in enumerate(LOGICAL)]
         parsed = parse_plainly(drawing.writer)
         payloads = [write(parsed, drawing.draw_value(drawing.writer)) for _ in range(6)]
         confirm_findings(drawing.random, SchemaText("Avro", json.dumps(drawing.writer)), payloads, seen)
@@ -160,6 +162,9 @@ def test_json_schema():
         schema = {"$schema": random.choice(json_drawing.DRAFTS), "definitions": {"shared": {"type": "string"}}}
         schema |= json_drawing.draw_schema(random, 2) | json_drawing.draw_schema(random, 2)
         schema |= {"type": "object", "additionalProperties": False} if seed % 5 == 0 else {}
+        if seed % 10 == 1:
+            first, rest = ({"type": random.sample(json_drawing.TYPES, 3)} for _ in range(2))
+            schema = {"type": "array", "minItems": 1, "prefixItems": [first], "items": rest}
         try:
             compiled = compile_schema(text := SchemaText("JSONSchema", json.dumps(schema)))
         except ValueError:

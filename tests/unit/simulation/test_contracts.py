@@ -6,6 +6,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
+from sluice.cel import corrections, type_rules
 from sluice.engine.erasure import observation
 from sluice.engine.topic import delivery as sampling
 from sluice.engine.topic import log_tally
@@ -114,7 +115,19 @@ def _keep_aborted(batches, aborted, keep=log_tally._keep_committed):
     return keep(batches, ())
 
 
+def _try(cel):
+    return lambda simulation: simulation.expressions.try_expression(cel=cel)
+
+
 _DEFECTS = {
+    "an expression that can never be true": (type_rules, "may_be_equal", lambda *_: True, _try("value.id == '17'")),
+    "an expression that can be true": (
+        type_rules,
+        "may_be_ordered",
+        lambda *_: False,
+        _try("value.id == 17.0 && value.amount > 1"),
+    ),
+    "a refusal has the expression": (corrections, "find_nearest", lambda *_: None, _try("value.status != 'SHIPED'")),
     "no record is misread": (VersionFinder, "find", _find_current_version, _replay_across_reordered_symbols("select")),
     "a converted record means": (
         VersionFinder,
