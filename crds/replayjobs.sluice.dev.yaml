@@ -2001,6 +2001,27 @@ spec:
                                 - Expression
                                 - Invalid
                                 type: string
+                              droppedFields:
+                                items:
+                                  type: string
+                                type: array
+                                description: 'Fields of this version that consumers of the target won''t see: the target''s
+                                  schema lacks them, or the expression doesn''t read them.'
+                              defaultedFields:
+                                items:
+                                  type: string
+                                type: array
+                                description: Fields of the target's schema that get their default, or stay unset.
+                              notes:
+                                items:
+                                  type: string
+                                type: array
+                                description: Other changes of values, and values that can't be converted.
+                              unlisted:
+                                type: integer
+                                description: Number of further entries of these three lists, for which the plan has no room.
+                                  `notes` is cut first, and `droppedFields` last.
+                                format: int64
                             required: &id009
                             - version
                             - by
@@ -2116,6 +2137,27 @@ spec:
                             are invalid.'
                           enum: *id008
                           type: string
+                        droppedFields:
+                          items:
+                            type: string
+                          type: array
+                          description: 'Fields of this version that consumers of the target won''t see: the target''s schema
+                            lacks them, or the expression doesn''t read them.'
+                        defaultedFields:
+                          items:
+                            type: string
+                          type: array
+                          description: Fields of the target's schema that get their default, or stay unset.
+                        notes:
+                          items:
+                            type: string
+                          type: array
+                          description: Other changes of values, and values that can't be converted.
+                        unlisted:
+                          type: integer
+                          description: Number of further entries of these three lists, for which the plan has no room. `notes`
+                            is cut first, and `droppedFields` last.
+                          format: int64
                       required: *id009
                       type: object
                     type: array
@@ -2371,6 +2413,44 @@ spec:
                       type: object
                     maxItems: 10
                     type: array
+                  migrated:
+                    items:
+                      description: The value of a record before and after its migration.
+                      properties:
+                        topic:
+                          description: Source topic of the record.
+                          type: string
+                        partition:
+                          description: Partition.
+                          type: integer
+                          format: int64
+                        offset:
+                          description: Offset.
+                          type: integer
+                          format: int64
+                        version:
+                          type: integer
+                          description: Version of the source's schema that wrote the value.
+                          format: int64
+                        before:
+                          description: The value in the source, decoded as JSON. A long one is cut.
+                          type: string
+                        after:
+                          type: string
+                          description: The value as it would be written, decoded as JSON. Missing if the record is invalid.
+                        reason:
+                          type: string
+                          description: Why the record is invalid, if it is.
+                      required:
+                      - topic
+                      - partition
+                      - offset
+                      - before
+                      type: object
+                    maxItems: 10
+                    type: array
+                    description: 'With `target.schema: Migrate` and `validation.samples: Full`: some values before and after
+                      their migration.'
                 required:
                 - records
                 - bytes

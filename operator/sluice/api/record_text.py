@@ -24,7 +24,10 @@ RecordText = Annotated[str, _MARK]
 def record_texts(model: type[Model]) -> frozenset[str]:
     """The YAML names of a model's fields that contain text from Kafka records: keys, values or headers."""
     fields = model.model_fields.items()
-    return frozenset(field.alias or name for name, field in fields if any(_find_marks(field.annotation)))
+    # Pydantic moves the mark of a required field from its annotation to its metadata.
+    return frozenset(
+        field.alias or name for name, field in fields if _MARK in field.metadata or any(_find_marks(field.annotation))
+    )
 
 
 def nested_record_texts(model: type[Model]) -> dict[str, frozenset[str]]:

@@ -33,6 +33,20 @@ class SampleRecord(Model):
     )
 
 
+class MigratedRecord(Model):
+    """The value of a record before and after its migration."""
+
+    topic: str = Field(description="Source topic of the record.")
+    partition: int = Field(description="Partition.")
+    offset: int = Field(description="Offset.")
+    version: int | None = Field(default=None, description="Version of the source's schema that wrote the value.")
+    before: RecordText = Field(description="The value in the source, decoded as JSON. A long one is cut.")
+    after: RecordText | None = Field(
+        default=None, description="The value as it would be written, decoded as JSON. Missing if the record is invalid."
+    )
+    reason: str | None = Field(default=None, description="Why the record is invalid, if it is.")
+
+
 class ReplayEstimate(Model):
     """A dry run's estimate of the replay, from batches sampled across its range."""
 
@@ -55,4 +69,9 @@ class ReplayEstimate(Model):
     )
     samples: list[SampleRecord] = Field(
         default_factory=list, max_length=10, description="Some of the records that would be written."
+    )
+    migrated: list[MigratedRecord] | None = Field(
+        default=None,
+        max_length=10,
+        description="With `target.schema: Migrate` and `validation.samples: Full`: some values before and after their migration.",
     )

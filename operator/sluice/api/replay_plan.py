@@ -26,6 +26,20 @@ class SchemaMapping(Model):
     by: VersionConversion = Field(
         description="`Id`: only the id changes. `Rules`: values are converted by the format's rules. `Expression`: by an entry of `target.migrations`. `Invalid`: the target doesn't have this schema, so its records are invalid."
     )
+    dropped_fields: list[str] | None = Field(
+        default=None,
+        description="Fields of this version that consumers of the target won't see: the target's schema lacks them, or the expression doesn't read them.",
+    )
+    defaulted_fields: list[str] | None = Field(
+        default=None, description="Fields of the target's schema that get their default, or stay unset."
+    )
+    notes: list[str] | None = Field(
+        default=None, description="Other changes of values, and values that can't be converted."
+    )
+    unlisted: int | None = Field(
+        default=None,
+        description="Number of further entries of these three lists, for which the plan has no room. `notes` is cut first, and `droppedFields` last.",
+    )
 
 
 class TopicPlan(Model):

@@ -9,7 +9,6 @@ from typing import Any, Final
 from sluice.cel.operations import (
     COLLECTION_STEPS,
     COSTS,
-    EXACT_FUNCTIONS,
     FUNCTIONS,
     OPERATORS,
     TYPE_NAMES,
@@ -28,6 +27,7 @@ from sluice.cel.operations import (
 )
 from sluice.cel.regex import compile_regex
 from sluice.cel.syntax import Syntax, SyntaxKind
+from sluice.cel.truncated_quotients import MIGRATION_FUNCTIONS, MIGRATION_OPERATORS
 from sluice.schema.tagged_values import untag
 
 Node = Callable[[Scope], Any]
@@ -152,7 +152,8 @@ class CelParser:
 
     def _make_operation(self, sign: str, begin: int, left: Node, right: Node) -> Node:
         """The operation that was just parsed, from the token ``begin`` on."""
-        apply = make_search(self._constants.get(right)) if sign == "in" else OPERATORS[sign]
+        operators = MIGRATION_OPERATORS if self._exactly else OPERATORS
+        apply = make_search(self._constants.get(right)) if sign == "in" else operators[sign]
         (_, _, first), (_, token, last) = self._tokens[begin], self._tokens[self._at - 1]
         end = min(last + len(token), first + _LONGEST_QUOTE)
         text = " ".join(self._text[first:end].split()) + "…" * (end < last + len(token))
@@ -172,7 +173,7 @@ class CelParser:
         if sign == "!" or (sign == "-" and self._tokens[self._at + 1][0] not in ("int", "double")):
             self._at += 1
             operands = [self._parse_unary()]
-            return self._note(_make_call(sign, operands), begin, "call", sign, operands)
+            return self._note(_make_call(sign, operands, exactly=self._exactly), begin, "call", sign, operands)
         node = self._parse_primary()
         while True:
             if self._take("["):
@@ -326,7 +327,7 @@ def _count_copy_steps(first: Any = None, *_: Any) -> int:
 
 
 def _make_call(name: str, arguments: list[Node], steps: int = 0, *, exactly: bool = False) -> Node:
-    overloads = (EXACT_FUNCTIONS if exactly and name in EXACT_FUNCTIONS else FUNCTIONS)[name]
+    overloads = (MIGRATION_FUNCTIONS if exactly else FUNCTIONS)[name]
     cost: Callable[..., int] = COSTS.get(name, _count_copy_steps)
 
     def call(scope: Scope) -> Any:

@@ -50,6 +50,8 @@ _FIRST_PLAN: Final[Mapping[str, Any]] = {
     "sharing": dict.fromkeys(("epoch", "parallelism", "shards", "left", "producers")),
 }
 """The fields of a plan that the first release knows, each with its nested fields."""
+_VERSION_LISTS: Final = ("droppedFields", "defaultedFields", "notes", "unlisted")
+"""Fields in a plan's ``schemaMap`` that release 0.3.0 would refuse after a rollback, and so are stored apart."""
 
 
 class LedgerState(StrEnum):
@@ -132,6 +134,7 @@ class LedgerEntry:
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic."""
         plan, more = serialize_plan(self.plan)
+        lists = [{name: row.pop(name) for name in _VERSION_LISTS if name in row} for row in _list_versions(more)]
         has_ended = self.state not in (LedgerState.PLANNED, LedgerState.STARTED)
         invalid = [*map(_serialize_invalid_record, self.invalid_records)]
         problems = [one.model_dump(mode="json", by_alias=True, exclude_none=True) for one in self.problems]
@@ -141,6 +144,7 @@ class LedgerEntry:
                 "uid": self.uid,
                 "plan": plan,
                 **({"planMore": more} if more else {}),
+                **({"versionLists": lists} if any(lists) else {}),
                 "maxBatchBytes": self.max_batch_bytes,
                 "at": self.at,
                 **{name: count for name in NUMBERS if (count := getattr(self.counts, name)) or name in _ALWAYS},
@@ -164,6 +168,10 @@ class LedgerEntry:
         """Parse the value of a ledger record; raise `ValueError` if it is malformed."""
         value: dict[str, Any] = json.loads(text)
         try:
+            for row, lists in zip(
+                _list_versions(value.get("planMore", {})), value.get("versionLists", ()), strict=False
+            ):
+                row |= lists
             return cls(
                 key=key,
                 state=LedgerState(value["state"]),
@@ -372,6 +380,11 @@ def serialize_plan(plan: ReplayPlan) -> tuple[dict[str, Any], dict[str, Any]]:
 def parse_stored_plan(plan: Mapping[str, Any], more: Mapping[str, Any]) -> ReplayPlan:
     """Rebuild a replay's plan from the two parts of `serialize_plan`; raise `ValueError` if they are malformed."""
     return ReplayPlan.model_validate(_join_fields(plan, more))
+
+
+def _list_versions(more: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The entries of all ``schemaMap`` in the newer part of a serialized plan."""
+    return [row for of in (more, *more.get("topics", ())) for row in of.get("schemaMap", ())]
 
 
 def _split_fields(value: Mapping[str, Any], known: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:

@@ -12,7 +12,7 @@ from sluice.schema.avro_examples import build_example
 from sluice.schema.avro_plan import AvroOp, AvroPlan, AvroStep
 from sluice.schema.avro_resolution import AvroResolution
 from sluice.schema.avro_types import NO_DEFAULT, AvroType, parse_avro
-from sluice.schema.compiled import ChangeVerdict, MisfitError, SchemaDifference, Violation
+from sluice.schema.compiled import ChangeVerdict, MigrationChanges, MisfitError, SchemaDifference, Violation
 from sluice.schema.texts import SchemaText, check_text_limits
 
 _MOST_EXAMPLES: Final = 50
@@ -58,6 +58,10 @@ class AvroSchema:
         """The plan that writes ``writer``'s payloads in this schema; of a record, only ``fields`` if they are given."""
         return _make_plan(self._type, writer._type, fields if self._type.kind == "record" else None)
 
+    def plan_conversion(self, writer: AvroSchema) -> AvroPlan:
+        """As `resolve`, for a migration, which also writes times in this schema's units."""
+        return _make_plan(self._type, writer._type, None, migrates=True)
+
     def validate(self, payload: bytes) -> Violation | None:
         """The violation of a payload that was written with this schema, or None."""
         try:
@@ -76,7 +80,13 @@ class AvroSchema:
 
     def make_converter(self, writer: AvroSchema) -> Callable[[bytes], bytes]:
         """A function that writes ``writer``'s payloads in this schema, or raises MisfitError."""
-        return self.resolve(writer).convert
+        return self.plan_conversion(writer).convert
+
+    def describe_conversion(self, writer: AvroSchema) -> MigrationChanges:
+        """The effects of `make_converter` on ``writer``'s values. Raises a ValueError if the two are too complex."""
+        found = AvroResolution(self._type, writer._type, migrates=True)
+        differences = [SchemaDifference(one.verdict, one.where, one.reason) for one in found.findings]
+        return MigrationChanges(differences, found.dropped, found.defaulted, found.converted)
 
     def encode(self, value: Any, encoder: type[AvroEncoder] = AvroEncoder) -> bytes:
         """The payload of an expression's result, in the shape that readers return. Raises MisfitError."""
@@ -97,11 +107,13 @@ class AvroSchema:
 
 
 @lru_cache(_CACHED_PLANS)
-def _make_plan(reader: AvroType | None, writer: AvroType, fields: frozenset[str] | None) -> AvroPlan:
+def _make_plan(
+    reader: AvroType | None, writer: AvroType, fields: frozenset[str] | None, *, migrates: bool = False
+) -> AvroPlan:
     result = reader or writer
     if fields is not None:
         result = replace(result, fields=[one for one in result.fields if one.name in fields])
     try:
-        return AvroPlan(AvroResolution(reader, writer, fields).root, result)
+        return AvroPlan(AvroResolution(reader, writer, fields, migrates=migrates).root, result)
     except ValueError as error:
         return AvroPlan(AvroStep(AvroOp.FAIL, reason=str(error)), result)

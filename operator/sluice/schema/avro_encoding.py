@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from datetime import datetime, timedelta
 from fractions import Fraction
 from typing import Any, Final
 from uuid import UUID
 
-from sluice.schema.avro_decoding import EPOCH, FLOATS, SURE_DIGITS
+from sluice.schema.avro_decoding import FLOATS, SURE_DIGITS
 from sluice.schema.avro_types import NO_DEFAULT, AvroType
-from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError
+from sluice.schema.compiled import DIVISION_ADVICE, ROUNDING_ADVICE, ExactValue, MisfitError, TruncatedQuotient
+from sluice.schema.enum_names import find_name
+from sluice.schema.tagged_values import PLAIN_TYPES, EnumValue, untag
+from sluice.schema.time_units import NANOS_IN, TimeCount, count_in
 
 _UUID: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 _DECIMAL: Final = re.compile(r"-?[0-9]{1,1000}(\.[0-9]{1,1000})?")
@@ -115,6 +117,10 @@ def _rate_loss(branch: AvroType, value: Any) -> int:
     """0 if the value is one that the branch is decoded to; more if it has to be completed or converted."""
     if branch.kind == "record":
         return len(branch.fields) - len(value)
+    if isinstance(value, EnumValue):
+        return {"enum": 0, "string": 1}.get(branch.kind, 2 if branch.kind in _BITS else 3)
+    if isinstance(value, TimeCount):
+        return int(branch.label != value.unit) if branch.label in NANOS_IN else 2 if branch.kind in _BITS else 3
     if layout := FLOATS.get(branch.kind):
         return 2 if layout.unpack(layout.pack(value))[0] != value else int(isinstance(value, int))
     if branch.logical == "decimal":
@@ -140,9 +146,16 @@ def _read_default(of: AvroType, value: Any) -> Any:
 
 def _strip(of: AvroType, value: Any, where: str) -> Any:
     """The value of the underlying type for one of a logical type. Nothing is rounded."""
+    if of.label in NANOS_IN and of.kind in _BITS:
+        try:
+            if (count := count_in(of.label, value)) is not None:
+                return count
+        except ValueError as error:
+            is_rounded = isinstance(value, ExactValue)
+            raise _no_match(where, f"{error}; {ROUNDING_ADVICE}" if is_rounded else str(error)) from None
+    if type(value) in PLAIN_TYPES:
+        value = _apply_tag(of, value, where)
     if isinstance(value, ExactValue):
-        if isinstance(value.near, datetime) and of.logical.endswith("nanos"):
-            return value.nanos
         if value.nanos is not None or of.logical != "decimal":
             raise _no_match(where, f"{of.logical or of} can't hold it exactly; {ROUNDING_ADVICE}")
         value = value.text
@@ -152,15 +165,16 @@ def _strip(of: AvroType, value: Any, where: str) -> Any:
         return _strip_decimal(of, value, where)
     if of.logical == "uuid" and of.kind == "fixed" and isinstance(value, str) and _UUID.fullmatch(value):
         return UUID(value).bytes
-    if not of.logical or of.kind not in _BITS or not isinstance(value, timedelta if of.day else datetime):
-        return value
-    if isinstance(value, datetime):
-        value = (value if value.tzinfo else value.replace(tzinfo=EPOCH.tzinfo)) - EPOCH
-    nanos = value // timedelta(microseconds=1) * 1000
-    units, rest = divmod(nanos, 86_400 * 10**9 if of.logical == "date" else 10**9 // of.per_second)
-    if rest:
-        raise _no_match(where, f"it is more exact than {of.logical}")
-    return units
+    return value
+
+
+def _apply_tag(of: AvroType, value: Any, where: str) -> Any:
+    """The plain value. That of an enum is its name, wherever ``of`` takes names."""
+    if isinstance(value, TruncatedQuotient) and (of.kind in FLOATS or of.logical == "decimal"):
+        raise _no_match(where, DIVISION_ADVICE)
+    if isinstance(value, EnumValue) and of.kind in ("enum", "string"):
+        return value.name if of.kind == "string" else find_name(value, of.name, of.symbols)
+    return untag(value)
 
 
 def _strip_decimal(of: AvroType, value: Any, where: str) -> bytes:

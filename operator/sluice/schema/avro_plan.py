@@ -22,7 +22,7 @@ from sluice.schema.compiled import MisfitError
 
 # avro.c has the same names in the same order, and says what they mean.
 AvroOp = IntEnum(
-    "AvroOp", "SEQUENCE REORDER SWITCH BLOCKS NUMBER BOOLEAN TEXT CONSTANT FAIL BELOW UTF8 UUID DIGITS", start=0
+    "AvroOp", "SEQUENCE REORDER SWITCH BLOCKS NUMBER BOOLEAN TEXT CONSTANT FAIL BELOW UTF8 UUID DIGITS RESCALE", start=0
 )
 AvroOutput = IntEnum("AvroOutput", "NOTHING SAME WITH_LENGTH AS_FLOAT AS_DOUBLE", start=0)
 PREFIXED: Final = -1

@@ -6,6 +6,7 @@ One walk over both schemas yields the steps that convert values, and the differe
 from __future__ import annotations
 
 from array import array
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -16,6 +17,7 @@ from sluice.schema.avro_examples import ANY_VALUE, ValuePath
 from sluice.schema.avro_plan import PREFIXED, REST, AvroOp, AvroOutput, AvroStep
 from sluice.schema.avro_types import NO_DEFAULT, AvroField, AvroType
 from sluice.schema.compiled import ChangeVerdict, MisfitError
+from sluice.schema.time_units import NANOS_IN, differ_only_in_size
 
 _PROMOTIONS: Final = {
     "int": ("long", "float", "double"),
@@ -48,54 +50,74 @@ class AvroResolution:
     """The steps (from ``root`` on) and ``findings`` for a writer's and a reader's schema.
 
     Without a reader, the steps only validate. With ``kept``, they write only these fields of the reader's record.
+    With ``migrates``, they write times in the reader's unit, which Avro's own readers don't do.
+    ``dropped``, ``defaulted`` and ``converted`` are as in `MigrationChanges`.
     Raises a ValueError if the two need too many steps.
     """
 
-    def __init__(self, reader: AvroType | None, writer: AvroType, kept: frozenset[str] | None = None) -> None:
+    def __init__(
+        self, reader: AvroType | None, writer: AvroType, kept: frozenset[str] | None = None, *, migrates: bool = False
+    ) -> None:
         self.findings: list[AvroFinding] = []
-        self._kept = kept
+        self.dropped: list[str] = []
+        self.defaulted: list[str] = []
+        self.converted: list[str] = []
+        self._kept, self._migrates = kept, migrates
         self._steps = 0
         self._encoder = AvroEncoder()
         self._named: dict[tuple[AvroType | None, AvroType, bool], AvroStep] = {}
-        self._branches: dict[AvroType, dict[tuple[str, str], int]] = {}
+        self._branches: dict[AvroType, dict[tuple[str, str], list[int]]] = {}
         self._later: list[Callable[[], None]] = []  # records, which may be chained deeper than Python nests calls
         self.root = self._resolve(reader, ValuePath(writer), (reader or writer).where, is_top=True)
         for fill in self._later:
             fill()
 
-    def _resolve(self, reader: AvroType | None, path: ValuePath, where: str, is_top: bool = False) -> AvroStep:
+    def _resolve(
+        self, reader: AvroType | None, path: ValuePath, where: str, is_top: bool = False, has_namesake: bool = False
+    ) -> AvroStep:
+        """``has_namesake``: another branch of the writer's union has the same name in another namespace."""
         writer = path.type
         self._count(1)
         if writer.kind == "union":
-            branches = [self._resolve(reader, path.enter(part), where, is_top) for part in writer.parts]
+            counts = Counter(map(_shorten, writer.parts))
+            branches = [
+                self._resolve(reader, path.enter(part), where, is_top, counts[_shorten(part)] > 1)
+                for part in writer.parts
+            ]
             return AvroStep(AvroOp.SWITCH, where, _LONG_BYTES, children=branches, reason="a union has no such branch")
         if reader is None:
             if writer.extent is not None:
                 return AvroStep(AvroOp.TEXT, where, writer.extent)
             return self._resolve_matching(None, path, where, False)
-        if (index := self._choose_branch(reader, writer)) is None:
-            advice = f"; add {writer.name} to its aliases" if writer.is_named and writer.kind == reader.kind else ""
+        if (index := self._choose_branch(reader, writer, has_namesake)) is None:
+            others = reader.parts if reader.kind == "union" else ()
+            has_like = writer.kind == reader.kind or (not has_namesake and _shorten(writer) in map(_shorten, others))
+            advice = f"; add {writer.name} to its aliases" if writer.is_named and has_like else ""
             return self._fail(where, f"{writer} can't be read as {reader}{advice}", path)
         if reader.kind != "union":
             return self._resolve_matching(reader, path, where, is_top and self._kept is not None)
         branch = self._resolve_matching(reader.parts[index], path, where, False)
         return AvroStep(AvroOp.SEQUENCE, children=[_constant(encode_number(index)), branch])
 
-    def _choose_branch(self, reader: AvroType, writer: AvroType) -> int | None:
-        """The reader's first branch of the same type, or else the first that the writer's is promoted to."""
+    def _choose_branch(self, reader: AvroType, writer: AvroType, has_namesake: bool) -> int | None:
+        """The reader's branch of the same type, or else the first that the writer's is promoted to.
+
+        The specification ignores namespaces. Here they count wherever a name alone would fit two branches.
+        """
         if reader not in self._branches:
             names = self._branches[reader] = {}
-            branches = list(enumerate(reader.parts if reader.kind == "union" else [reader]))
-            for index, branch in branches:
-                names[branch.kind, f"={branch.name}"] = index
-            for index, branch in branches:
-                for name in (*branch.aliases, branch.name.rpartition(".")[2]):
-                    names.setdefault((branch.kind, name), index)
+            for index, branch in enumerate(reader.parts if reader.kind == "union" else [reader]):
+                namespace = branch.name.rpartition(".")[0]
+                qualified = (f"{namespace}.{alias}" for alias in branch.aliases if "." not in alias)
+                aliases = (f"alias {alias}" for alias in (*branch.aliases, *qualified))
+                for name in {f"={branch.name}", *aliases, *branch.aliases, _shorten(branch)[1]}:
+                    names.setdefault((branch.kind, name), []).append(index)
         names = self._branches[reader]
-        for name in (f"={writer.name}", writer.name, writer.name.rpartition(".")[2]):
-            if (writer.kind, name) in names:
-                return names[writer.kind, name]
-        return min((names[to, to] for to in _PROMOTIONS.get(writer.kind, ()) if (to, to) in names), default=None)
+        if found := names.get((writer.kind, f"={writer.name}")) or names.get((writer.kind, f"alias {writer.name}")):
+            return found[0]
+        if found := names.get(_shorten(writer)):
+            return None if has_namesake or found[1:] else found[0]
+        return min((names[to, to][0] for to in _PROMOTIONS.get(writer.kind, ()) if (to, to) in names), default=None)
 
     def _resolve_matching(self, reader: AvroType | None, path: ValuePath, where: str, is_cut: bool) -> AvroStep:
         writer = path.type
@@ -145,7 +167,10 @@ class AvroResolution:
         added = [one for one in wanted if one.name not in sources]
         kept = [one for one in wanted if not is_cut or one.name in (self._kept or ())]
         ranks = {one.name: rank for rank, one in enumerate(kept)}
-        dropped = {str(one.type): one.name for one in written if one.name not in targets} if added else {}
+        dropped = [one for one in written if one.name not in targets] if reader else []
+        self.dropped += (one.where for one in dropped)
+        self.defaulted += (one.where for one in added if one.default is not NO_DEFAULT)
+        formers = _pair_renamed(added, dropped)
         ranked: list[tuple[int | None, AvroStep]] = []
         for one in written:
             target, inner = targets.get(one.name), path.enter(one.type, one.name)
@@ -153,15 +178,16 @@ class AvroResolution:
                 ranked.append((ranks[target.name], self._resolve(target.type, inner, target.where)))
             elif one.type.extent != 0:
                 ranked.append((None, self._resolve(None, inner, one.where)))
-        ranked += [(ranks[one.name], self._add_field(one, path, dropped)) for one in added if one.name in ranks]
+        ranked += [
+            (ranks[one.name], self._add_field(one, path, formers.get(one.name))) for one in added if one.name in ranks
+        ]
         step.children = [child for _, child in ranked]
         order = [place for _, place in sorted((rank, at) for at, (rank, _) in enumerate(ranked) if rank is not None)]
         if order != sorted(order):
             step.op, step.size, step.data = AvroOp.REORDER, len(order), array("q", order).tobytes()
 
-    def _add_field(self, field: AvroField, path: ValuePath, dropped: dict[str, str]) -> AvroStep:
-        """The step for a field that the writer lacks. ``dropped``: by their types, the fields that the reader lacks."""
-        former = dropped.get(str(field.type))
+    def _add_field(self, field: AvroField, path: ValuePath, former: str | None) -> AvroStep:
+        """The step for a field that the writer lacks. ``former``: the dropped field that it may be, renamed."""
         advice = f'; if it is {former} renamed, give it "aliases": ["{former}"]' if former else ""
         if field.default is NO_DEFAULT:
             return self._fail(field.where, f"the writer lacks this field, and it has no default{advice}", path)
@@ -178,6 +204,8 @@ class AvroResolution:
     def _resolve_scalar(self, reader: AvroType | None, path: ValuePath, where: str) -> AvroStep:
         writer, output = path.type, AvroOutput.NOTHING
         checks = _list_checks(writer, where)
+        if reader and self._migrates and reader.kind == "long" and differ_only_in_size(reader.label, writer.label):
+            return self._rescale(reader, path, where)
         if reader:
             if failure := self._compare_scalars(reader, path, where):
                 return failure
@@ -192,6 +220,20 @@ class AvroResolution:
             return AvroStep(AvroOp.NUMBER, where, _INT_BYTES if writer.kind == "int" else _LONG_BYTES, output, checks)
         size = REST if writer.is_bare else PREFIXED if writer.kind in ("bytes", "string") else writer.extent
         return AvroStep(AvroOp.TEXT, where, writer.size if size is None else size, output, checks)
+
+    def _rescale(self, reader: AvroType, path: ValuePath, where: str) -> AvroStep:
+        """The step that writes a time in the reader's unit."""
+        writer = path.type
+        old, new = NANOS_IN[writer.label], NANOS_IN[reader.label]
+        if old < new:
+            reason = f"it is more exact than {reader.label}"
+            self._report(ChangeVerdict.BREAKING, where, f"{writer.label} is more exact than {reader.label}", path)
+        else:
+            reason = f"it is beyond the range of {reader.label}"
+            self.converted.append(f"{where or 'the value'} is converted from {writer.label} to {reader.label}")
+        day = [AvroStep(AvroOp.BELOW, where, NANOS_IN["date"] // old, reason=_LOGICAL)] * bool(reader.day or writer.day)
+        size, data = _INT_BYTES if writer.kind == "int" else _LONG_BYTES, array("q", [old // new or 1, new // old or 1])
+        return AvroStep(AvroOp.RESCALE, where, size, AvroOutput.SAME, day, data.tobytes(), reason)
 
     def _compare_scalars(self, reader: AvroType, path: ValuePath, where: str) -> AvroStep | None:
         """Report how two scalars differ. Returns the step that fails, if no value may pass."""
@@ -228,6 +270,23 @@ class AvroResolution:
 
 def _constant(data: bytes) -> AvroStep:
     return AvroStep(AvroOp.CONSTANT, size=len(data), data=data)
+
+
+def _shorten(of: AvroType) -> tuple[str, str]:
+    """A type's kind, and its name without the namespace."""
+    return of.kind, of.name.rpartition(".")[2]
+
+
+def _pair_renamed(added: list[AvroField], dropped: list[AvroField]) -> dict[str, str]:
+    """For added fields, in their order, the names of dropped ones that have the same type apart from null."""
+
+    def list_types(of: AvroType) -> frozenset[str]:
+        return frozenset(str(part) for part in (of.parts if of.kind == "union" else [of]) if part.kind != "null")
+
+    names: dict[frozenset[str], list[str]] = {}
+    for one in reversed(dropped if added else ()):
+        names.setdefault(list_types(one.type), []).append(one.name)
+    return {one.name: left.pop() for one in added if (left := names.get(list_types(one.type)))}
 
 
 def _match_fields(wanted: list[AvroField], written: list[AvroField]) -> dict[str, AvroField]:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.schema.avro import AvroSchema
-from sluice.schema.avro_types import AvroType
+from sluice.schema.avro_types import NO_DEFAULT, AvroType
 from sluice.schema.value_types import (
     ANY,
     BOOL,
@@ -62,7 +62,11 @@ def _describe(of: AvroType) -> Types:
             def find_part(name: str | None) -> Types:
                 return ANY if name is None else _describe(fields[name]) if name in fields else ()
 
-            return (ValueType(dict, fields=tuple(fields), always_set=frozenset(fields), find_part=find_part),)
+            needed = frozenset(one.name for one in of.fields if one.default is NO_DEFAULT)
+            names = tuple(fields)
+            return (
+                ValueType(dict, fields=names, always_set=frozenset(names), without_default=needed, find_part=find_part),
+            )
     return _BY_KIND[of.kind]
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from decimal import Decimal
@@ -58,6 +58,20 @@ class SchemaDifference:
 
 
 @dataclass(frozen=True, slots=True)
+class MigrationChanges:
+    """The effects of a migration on the values of one version.
+
+    ``differences``: obstacles and doubts. ``dropped``: the source's fields that consumers of the target won't see.
+    ``defaulted``: the target's fields that get their default. ``converted``: sentences on values in another form.
+    """
+
+    differences: Sequence[SchemaDifference] = ()
+    dropped: Sequence[str] = ()
+    defaulted: Sequence[str] = ()
+    converted: Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class ExactValue:
     """A time or number that CEL's types would round to ``near``. A migration can pass it on, but not compute with it.
 
@@ -99,6 +113,9 @@ class CompiledSchema(Protocol):
 
     def make_converter(self, writer: Self) -> Callable[[bytes], bytes]:
         """A function that writes ``writer``'s payloads in this schema by the format's rules, or raises MisfitError."""
+
+    def describe_conversion(self, writer: Self) -> MigrationChanges:
+        """The effects of `make_converter` on ``writer``'s values."""
 
     def encode(self, value: Any) -> bytes:
         """The payload of an expression's result, in the shape that readers return. Raises MisfitError."""

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from datetime import timedelta
+from dataclasses import replace
 from decimal import Decimal
 from functools import cached_property, lru_cache, reduce
 from operator import getitem
@@ -14,8 +14,18 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
 from sluice.schema.child_process import LIMITS, run_child
-from sluice.schema.compiled import NOT_JSON, ExactValue, MisfitError, NotJsonError, SchemaDifference, Violation
+from sluice.schema.compiled import (
+    NOT_JSON,
+    ExactValue,
+    MigrationChanges,
+    MisfitError,
+    NotJsonError,
+    SchemaDifference,
+    Violation,
+)
+from sluice.schema.json_places import JsonPlace, JsonPlaces, describe_changes
 from sluice.schema.texts import SchemaText, check_text_limits
+from sluice.schema.time_units import UNIT_OF_NAME
 
 if TYPE_CHECKING:
     from jsonschema_rs import Resolved, ValidationError, Validator
@@ -114,6 +124,16 @@ class JsonSchema:
         registry = Registry([(_BASE, self._document)], draft=self._draft, retriever=self._find_import)
         return registry.resolver(_BASE).lookup("#")
 
+    @cached_property
+    def top(self) -> JsonPlace:
+        """The place of a whole value."""
+        return JsonPlaces(self.root).top
+
+    @cached_property
+    def _has_units(self) -> bool:
+        texts = (self.text.definition, *(text for _, text in self.text.imports))
+        return any(name in text for text in texts for name in UNIT_OF_NAME)
+
     def validate(self, payload: bytes) -> Violation | None:
         """The violation of a payload that was written with this schema, or None."""
         try:
@@ -134,7 +154,7 @@ class JsonSchema:
 
     def make_reader(self, writer: JsonSchema) -> Callable[[bytes], Any]:
         """A function that parses ``writer``'s payloads, after converting those that this schema rejects."""
-        convert, loads, is_valid = self.make_converter(writer), self._loads, self.validator.is_valid
+        convert, loads, is_valid = self._make_completer(writer), self._loads, self.validator.is_valid
 
         def read(payload: bytes) -> Any:
             try:
@@ -148,9 +168,38 @@ class JsonSchema:
 
     def read_exactly(self, payload: bytes) -> Any:
         """Parse a valid payload without a loss. Raises MisfitError."""
-        return parse_exactly(self._require_valid(payload))
+        return self.parse_with_units(self._require_valid(payload))
+
+    def parse_with_units(self, payload: bytes) -> Any:
+        """As `parse_exactly`, but the numbers that this schema calls times know their unit."""
+        if not self._has_units:
+            return parse_exactly(payload)
+        from sluice.schema.json_values import add_units
+
+        try:
+            return add_units(parse_exactly(payload), self.top)
+        except RecursionError:
+            raise MisfitError("it is nested too deeply") from None
 
     def make_converter(self, writer: JsonSchema) -> Callable[[bytes], bytes]:
+        """A function that adds the defaults of missing required properties, and writes times in this schema's units."""
+        changes = describe_changes(self.top, writer.top) if self._has_units and writer._has_units else None
+        if changes is None or not (changes.converted or changes.differences):
+            return self._make_completer(writer)
+
+        def convert(payload: bytes) -> bytes:
+            rescaled = self._write(writer.read_exactly(payload))
+            return rescaled if self.validate(rescaled) is None else self._require_valid(self._add_defaults(rescaled))
+
+        return convert
+
+    def describe_conversion(self, writer: JsonSchema) -> MigrationChanges:
+        """The effects of `make_converter` on ``writer``'s values."""
+        changes = describe_changes(self.top, writer.top)
+        others = (one for one in self.compare(writer) if not one.is_converted)
+        return replace(changes, differences=[*changes.differences, *others])
+
+    def _make_completer(self, writer: JsonSchema) -> Callable[[bytes], bytes]:
         """A function that keeps a valid payload, and adds the defaults of required properties that are missing."""
 
         def convert(payload: bytes) -> bytes:
@@ -196,18 +245,16 @@ class JsonSchema:
         raise KeyError(name)
 
     def encode(self, value: Any) -> bytes:
-        """An expression's result as JSON, with timestamps as RFC 3339. Raises MisfitError."""
+        """An expression's result as JSON. Timestamps are RFC 3339, unless the schema has a unit. Raises MisfitError."""
+        return self._require_valid(self._write(value))
+
+    def _write(self, value: Any) -> bytes:
         import orjson
 
-        def export(part: object) -> Any:
-            if not isinstance(part, ExactValue) or isinstance(part.near, timedelta):
-                raise TypeError(type(part))
-            return orjson.Fragment(part.text) if part.nanos is None else part.text
+        from sluice.schema.json_values import prepare_json
 
         try:
-            json.dumps(value, allow_nan=False, default=str)  # orjson would write NaN as null
-            options = orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATACLASS
-            return self._require_valid(orjson.dumps(value, export, options))
+            return orjson.dumps(prepare_json(value, self.top), option=orjson.OPT_NON_STR_KEYS)
         except (TypeError, ValueError, RecursionError):
             raise MisfitError(
                 "it has a part that JSON can't hold, such as bytes, a duration, NaN or unknown fields"

@@ -12,8 +12,9 @@ from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from sluice.schema.compiled import MisfitError, SchemaDifference, Violation
+from sluice.schema.compiled import MigrationChanges, MisfitError, SchemaDifference, Violation
 from sluice.schema.protobuf_comparison import MessageComparison
+from sluice.schema.protobuf_conversion import MessageConversion
 from sluice.schema.protobuf_files import compile_files
 from sluice.schema.protobuf_names import TypeLikeness, judge_likeness
 from sluice.schema.protobuf_values import fill_message, view_message
@@ -104,14 +105,27 @@ class ProtobufSchema:
         return view_message(self._parse(payload), exactly=True)
 
     def make_converter(self, writer: ProtobufSchema) -> Callable[[bytes], bytes]:
-        """A function that checks ``writer``'s payloads as readers do. They keep their bytes, and so unknown fields."""
-        parse = self._make_parser(writer)
+        """A function that checks ``writer``'s payloads as readers do, and renumbers enums. Unknown fields stay."""
+        conversion = self._plan_conversion(writer)
 
         def convert(payload: bytes) -> bytes:
-            parse(payload)
+            if conversion.guards or conversion.renumbers:
+                message = writer._parse(payload)
+                if conversion.guards:
+                    conversion.check_message(message)
+                if conversion.renumbers:
+                    payload = conversion.renumber(message, self._class)
+            self._parse(payload)
             return payload
 
         return convert
+
+    def describe_conversion(self, writer: ProtobufSchema) -> MigrationChanges:
+        """The effects of `make_converter` on ``writer``'s values."""
+        return self._plan_conversion(writer).describe()
+
+    def _plan_conversion(self, writer: ProtobufSchema) -> MessageConversion:
+        return MessageConversion(self.message, writer.message, are_named=self._is_named and writer._is_named)
 
     def encode(self, value: Any) -> bytes:
         """The payload of an expression's result. Raises MisfitError."""

@@ -106,6 +106,10 @@ class MessageComparison:
         self.pairs.append((reader, writer))
         return True
 
+    def _converts_enum(self, read: Any, written: Any, place: str) -> bool:
+        """Whether an enum's values get the reader's numbers before they are read, as only a migration does."""
+        return False
+
     def _add(self, verdict: ChangeVerdict, field: str, reason: str, example: str | None = None) -> None:
         self.differences.append(SchemaDifference(verdict, field, reason, example))
 
@@ -198,6 +202,8 @@ class MessageComparison:
             self._add(ChangeVerdict.UNKNOWN, place, f"{change}, which may have another meaning")
         if written.enum_type and read.enum_type:
             self._add_pair(read.enum_type, written.enum_type)
+            if self._converts_enum(read, written, place):
+                return None
         if read.message_type:
             return self._todo.append((read.message_type, written.message_type, (*path, written)))
         if (old, new) == ("bytes", "string"):

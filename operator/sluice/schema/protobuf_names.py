@@ -5,9 +5,10 @@ All arguments are descriptors.
 
 from __future__ import annotations
 
-import re
 from enum import Enum, auto
 from typing import Any
+
+from sluice.schema.enum_names import match_name
 
 
 class TypeLikeness(Enum):
@@ -34,19 +35,9 @@ def list_members(named_type: Any) -> list[Any]:
 
 
 def find_enum_value(enum: Any, written: Any) -> Any:
-    """The value of ``enum`` that has the name of another enum's value, or None.
-
-    Protobuf's style puts the enum's name in front of each value, so ``PAID`` and ``STATUS_PAID`` are the same name.
-    """
-    if (same := enum.values_by_name.get(written.name)) is not None:
-        return same
-    bare = written.name.removeprefix(_make_prefix(written.type))
-    names = (name for name in (bare, _make_prefix(enum) + bare) if name not in written.type.values_by_name)
-    return next((enum.values_by_name[name] for name in names if name in enum.values_by_name), None)
-
-
-def _make_prefix(enum: Any) -> str:
-    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])", "_", enum.name).upper() + "_"
+    """The value of ``enum`` that has the name of another enum's value, with or without its prefix; or None."""
+    own, other = ((one.name, one.values_by_name) for one in (written.type, enum))
+    return None if (name := match_name([written.name], own, other)) is None else enum.values_by_name[name]
 
 
 def judge_likeness(reader: Any, writer: Any) -> TypeLikeness:

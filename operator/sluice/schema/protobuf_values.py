@@ -12,8 +12,17 @@ from typing import Any, Final, NamedTuple, cast
 from google.protobuf import json_format
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
-from sluice.schema.tagged_values import ProtobufEnumValues
+from sluice.schema.compiled import (
+    DIVISION_ADVICE,
+    ROUNDING_ADVICE,
+    ExactValue,
+    MisfitError,
+    TruncatedQuotient,
+    keep_nanos,
+)
+from sluice.schema.enum_names import find_name, match_name
+from sluice.schema.tagged_values import EnumValue, ProtobufEnum, ProtobufEnumValues
+from sluice.schema.time_units import TimeCount
 
 TIMESTAMP: Final = "google.protobuf.Timestamp"
 DURATION: Final = "google.protobuf.Duration"
@@ -96,14 +105,15 @@ def _choose_conversion(field: Any, exactly: bool) -> Callable[[Any], Any] | None
     if field.message_type:
         convert = partial(view_message, exactly=exactly)
     elif field.enum_type:
-        convert = _list_enum_values(field.enum_type).__getitem__
+        convert = list_enum_values(field.enum_type).__getitem__
     else:
         return list if field.is_repeated else None
     return (lambda items: [convert(item) for item in items]) if field.is_repeated else convert
 
 
 @lru_cache(_CACHED_TYPES)
-def _list_enum_values(descriptor: Any) -> ProtobufEnumValues:
+def list_enum_values(descriptor: Any) -> ProtobufEnumValues:
+    """The values of an enum, as expressions see them."""
     return ProtobufEnumValues(descriptor.full_name, {one.name: one.number for one in descriptor.values})
 
 
@@ -111,6 +121,11 @@ def fill_message(message: Any, view: Any) -> None:
     """Set an empty message to what `view_message` returns; null leaves a field unset. Raises MisfitError."""
     name, fields = message.DESCRIPTOR.full_name, message.DESCRIPTOR.fields_by_name
     message.SetInParent()
+    if isinstance(view, TimeCount) and name in (TIMESTAMP, DURATION):
+        try:
+            view = view.as_time()
+        except OverflowError:
+            raise MisfitError(f"a {name} is out of its range") from None
     if name == TIMESTAMP and isinstance(view, datetime):
         message.FromDatetime(view)
     elif name == DURATION and isinstance(view, timedelta):
@@ -119,6 +134,7 @@ def fill_message(message: Any, view: Any) -> None:
         message.FromNanoseconds(view.nanos)
     elif name in _JSON or (name in (TIMESTAMP, DURATION) and isinstance(view, str)):
         try:
+            view = _prepare_json(view)
             json_format.ParseDict(view, message)
             if name in _JSON and json_format.MessageToDict(message) != view:
                 raise OverflowError(name)
@@ -164,13 +180,44 @@ def _fill_field(message: Any, field: Any, value: Any) -> None:
         raise MisfitError(f"{field.full_name} has a value of another type, or out of its range") from None
 
 
+def _prepare_json(value: Any) -> Any:
+    """A value for a Struct, whose numbers are doubles. Enums become their names."""
+    if isinstance(value, dict):
+        return {key: _prepare_json(part) for key, part in value.items()}
+    if isinstance(value, list):
+        return [_prepare_json(item) for item in value]
+    if isinstance(value, TruncatedQuotient):
+        raise MisfitError(f"the numbers of a Struct are doubles, and {DIVISION_ADVICE}")
+    return value.name if isinstance(value, ProtobufEnum) and value.name is not None else value
+
+
+def find_enum_number(field: Any, value: EnumValue) -> int:
+    """The number that an enum's value has in the enum of ``field``, by its name. Raises MisfitError."""
+    known = field.enum_type.values_by_name
+    if value.name is None and value.number not in field.enum_type.values_by_number:
+        return value.number  # it has no meaning on either side
+    if (name := find_name(value, field.enum_type.name, known)) is None:
+        raise MisfitError(
+            f"{field.full_name} gets a value whose name {field.enum_type.full_name} lacks; in an expression, give it"
+            " another name, or keep its number with int()"
+        )
+    return int(known[name].number)
+
+
 def _convert_scalar(field: Any, value: Any) -> Any:
     """Refuse what Protobuf's library would change silently. An enum takes a name too."""
+    if isinstance(value, EnumValue) and (field.enum_type or field.type == field.TYPE_STRING):
+        return find_enum_number(field, value) if field.enum_type else value.name or value.number
+    if isinstance(value, TruncatedQuotient) and field.type in (field.TYPE_FLOAT, field.TYPE_DOUBLE):
+        raise MisfitError(f"{field.full_name} holds fractions, and {DIVISION_ADVICE}")
     if isinstance(value, bool) != (field.type == field.TYPE_BOOL):
         raise TypeError(field.name)
     if field.type == field.TYPE_FLOAT and _LARGEST_FLOAT < abs(value) < math.inf:
         raise OverflowError(field.name)
-    layout = {field.TYPE_FLOAT: "f", field.TYPE_DOUBLE: "d"}.get(field.type) if type(value) is int else None
+    layout = {field.TYPE_FLOAT: "f", field.TYPE_DOUBLE: "d"}.get(field.type) if isinstance(value, int) else None
     if isinstance(value, ExactValue) or (layout and struct.unpack(layout, struct.pack(layout, value))[0] != value):
         raise MisfitError(f"{field.full_name} can't hold its value exactly; {ROUNDING_ADVICE}")
-    return field.enum_type.values_by_name[value].number if field.enum_type and isinstance(value, str) else value
+    if field.enum_type and isinstance(value, str):
+        known = field.enum_type.values_by_name
+        return known[match_name([value], ("", ()), (field.enum_type.name, known)) or value].number
+    return value

@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from sluice.schema.compiled import TruncatedQuotient
 from sluice.schema.time_units import TimeCount
 
 
@@ -72,7 +73,7 @@ def list_avro_values(enum: str, symbols: Sequence[str]) -> list[AvroEnum]:
     return values
 
 
-PLAIN_TYPES: Final[dict[type, type]] = {ProtobufEnum: int, AvroEnum: str, TimeCount: int}
+PLAIN_TYPES: Final[dict[type, type]] = {ProtobufEnum: int, AvroEnum: str, TimeCount: int, TruncatedQuotient: int}
 """The type that each tagged type behaves as."""
 
 

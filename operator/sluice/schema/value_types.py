@@ -38,6 +38,8 @@ class ValueType:
     """The declared fields of a map."""
     always_set: frozenset[str] = frozenset()
     """The fields that every such map has."""
+    without_default: frozenset[str] = frozenset()
+    """The fields that a migration has to set."""
     key_kind: type = str
     find_part: Callable[[str | None], Types] = lambda _: ANY
     """The types of a map's field, or for None those of any value or item. Empty if there can't be one."""

@@ -21,6 +21,7 @@ from sluice.kafka.record_errors import RefusedError, ReplayError
 from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.plan.replay.planning.estimate import MOST_SAMPLES, SampledBatch
 from sluice.plan.replay.position.offset_metadata import invalid_sample
+from sluice.worker.migration_samples import MigrationSample, choose_samples, sample_migration
 from sluice.worker.selection.record_rules import RecordRules, RedriveRules
 
 if TYPE_CHECKING:
@@ -80,11 +81,15 @@ class DryRunInput:
 
 @dataclass(frozen=True)
 class DryRunResult:
-    """Result of a dry run. ``samples`` are `SampleRecord`s as JSON; ``problem`` is what would end the replay."""
+    """Result of a dry run. ``samples`` are `SampleRecord`s as JSON; ``problem`` is what would end the replay.
+
+    ``migrated`` has the contents of records, and so is empty without `DryRunInput.full`.
+    """
 
     batches: tuple[SampledBatch, ...]
     samples: tuple[dict[str, Any], ...]
     problem: str | None = None
+    migrated: tuple[MigrationSample, ...] = ()
 
     def to_json(self) -> str:
         """Serialize the result for the operator."""
@@ -94,29 +99,33 @@ class DryRunResult:
     def from_json(cls, text: str) -> DryRunResult:
         """Parse the dry run's result."""
         value = json.loads(text)
-        return cls(tuple(map(SampledBatch.read, value["batches"])), tuple(value["samples"]), value["problem"])
+        batches = tuple(map(SampledBatch.read, value["batches"]))
+        migrated = tuple(MigrationSample(**row) for row in value["migrated"])
+        return cls(batches, tuple(value["samples"]), value["problem"], migrated)
 
 
 def run_trial(trial: DryRunInput) -> DryRunResult:
     """Apply the rules to every sampled batch. The first error that would end the replay is reported, not raised."""
     batches: list[SampledBatch] = []
     samples: list[dict[str, Any]] = []
+    migrated: list[MigrationSample] = []
     problem: str | None = None
     for sample in trial.specimens:
         where = f"{sample.topic}-{sample.partition}"
         try:
             for batch in split_batches(memoryview(bytearray(sample.data)), where):
-                sampled, shown = _sample_batch(trial, sample, batch, where)
+                sampled, shown = _sample_batch(trial, sample, batch, where, migrated)
                 batches.append(sampled)
                 samples += shown
         except ReplayError as error:
             problem = problem or str(error)
-    return DryRunResult(tuple(batches), tuple(samples[:MOST_SAMPLES]), problem)
+    return DryRunResult(tuple(batches), tuple(samples[:MOST_SAMPLES]), problem, choose_samples(migrated))
 
 
 def _sample_batch(
-    trial: DryRunInput, sample: DryRunBatch, batch: RecordBatch, where: str
+    trial: DryRunInput, sample: DryRunBatch, batch: RecordBatch, where: str, migrated: list[MigrationSample]
 ) -> tuple[SampledBatch, list[dict[str, Any]]]:
+    """Samples of a migration are added to ``migrated``, also if an invalid record would end the replay."""
     from sluice.kafka.records.columns import BatchColumns
     from sluice.worker.selection.opened_batches import BatchOpener
 
@@ -131,6 +140,8 @@ def _sample_batch(
     columns, problems, taken = opener.opened(BatchColumns.of([batch]), sample.start)
     inside = (columns.offsets >= sample.start) & (columns.offsets < sample.end)
     records = int(inside.sum())
+    if trial.full:
+        migrated += sample_migration(rules, columns, taken, sample.topic, sample.partition)
     columns, chosen, invalid = _choose_records(trial, sample, columns, taken, where)
     shown = [_describe_record(trial, sample, columns, index) for index in chosen[:_SAMPLES_EACH]]
     size = len(batch.view) * records // batch.records

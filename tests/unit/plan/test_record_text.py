@@ -21,8 +21,10 @@ NOT_OUT_OF_RECORDS = {
     "Condition": {"type", "reason", "lastTransitionTime"},
     "Destination": {"origin", "originId", "target", "targetId"},
     "InvalidRecord": {"topic"},
+    "MigratedRecord": {"topic", "reason"},
     "PartitionRange": {"topic"},
     "PlannedArchive": {"name", "id"},
+    "ProblemRecords": {"topic", "reason"},
     "ReplayApproval": {"planHash"},
     "ReplayControl": {"handled"},
     "ReplayJobStatus": {"sourceTopic", "traceId"},
@@ -43,7 +45,7 @@ NOT_OUT_OF_RECORDS = {
     "RewindStatus": {"hash", "snapshot", "warnings"},
     "RewoundPosition": {"topic"},
     "SampleRecord": {"topic"},
-    "SchemaMapping": {"fromGuid", "toGuid"},
+    "SchemaMapping": {"fromGuid", "toGuid", "droppedFields", "defaultedFields", "notes"},
     "TopicPlan": {
         "source",
         "sourceId",
@@ -87,6 +89,7 @@ def leaves(annotation: Any) -> Iterator[Any]:
 def test_each_text_in_the_status_of_a_replay_is_known_to_come_out_of_records_or_not() -> None:
     """A new field has to be a `RecordText`, or to be added above, or to be a sentence that uses `quote_record_text`."""
     of_records = {"InvalidRecord": {"key", "value"}, "SampleRecord": {"headers", "key", "value"}}
+    of_records["MigratedRecord"] = {"before", "after"}
     found: dict[str, set[str]] = {}
     for model, field in texts(ReplayJobStatus):
         found.setdefault(model, set()).add(field)
@@ -97,6 +100,7 @@ def test_each_text_in_the_status_of_a_replay_is_known_to_come_out_of_records_or_
     assert found == known
     assert nested_record_texts(ReplayJobStatus) == {
         "samples": frozenset(of_records["SampleRecord"]),
+        "migrated": frozenset(of_records["MigratedRecord"]),
         "invalidRecords": frozenset(of_records["InvalidRecord"]),
     }
 

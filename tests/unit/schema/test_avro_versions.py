@@ -96,7 +96,8 @@ def test_a_breaking_change_names_the_field_and_a_value_that_is_then_refused(
     assert json.loads(found.example or "") == {"id": 1, "x": example}
     is_bytes = old == "bytes" or "precision" in old
     payload = writer.encode({"id": 1, "x": example.encode("latin-1") if is_bytes else example})
-    for function in (reader.make_reader(writer), reader.make_converter(writer)):
+    functions = [reader.make_reader(writer), reader.make_converter(writer)]
+    for function in functions[: 1 if reader.describe_conversion(writer).converted else 2]:  # into a finer unit
         with pytest.raises(MisfitError, match=r"at Order\.x"):
             function(payload)
 

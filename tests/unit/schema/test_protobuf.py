@@ -210,7 +210,8 @@ def test_a_change_gets_its_verdict_and_a_breaking_example_is_not_read(case: int)
     assert {each.field.removeprefix(f"M{case}."): each.verdict for each in reversed(found)} == CHANGES[case][2]
     for example in (each.example for each in found if each.example):
         payload = json_format.Parse(example, GetMessageClass(writer.message)()).SerializeToString()
-        for function in (reader.make_reader(writer), reader.make_converter(writer)):
+        functions = [reader.make_reader(writer), reader.make_converter(writer)]
+        for function in functions[: 1 if reader.describe_conversion(writer).converted else 2]:  # enums go by name
             with pytest.raises(MisfitError):
                 function(payload)
 

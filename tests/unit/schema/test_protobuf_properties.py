@@ -114,6 +114,24 @@ def assert_read_the_same(written: Any, read: Any) -> None:
                 assert getattr(other.enum_type.values_by_name.get(name), "number", number) == number
 
 
+def check_migration(reader: Any, writer: Any, written: Any) -> bool:
+    """A migration keeps the names of enums, and fails only if its plan says so. Returns whether the bytes changed."""
+    try:
+        payload = reader.make_converter(writer)(written.SerializeToString())
+    except MisfitError:
+        # An open enum may hold a number that only the reader lists.
+        changes = reader.describe_conversion(writer)
+        assert changes.converted or any(found.verdict != "Note" for found in changes.differences)
+        return False
+    read = GetMessageClass(reader.message).FromString(payload)
+    for field, _ in written.ListFields():
+        if field.enum_type and getattr(other := read.DESCRIPTOR.fields_by_number.get(field.number), "enum_type", None):
+            for old, new in zip(list_contents(written, field), list_contents(read, other), strict=True):
+                if (value := field.enum_type.values_by_number.get(old)) is not None:
+                    assert other.enum_type.values_by_name[value.name].number == new
+    return payload != written.SerializeToString()
+
+
 def test_values_are_read_the_same_or_refused_and_refused_only_after_a_breaking_change() -> None:
     seen: Counter[str] = Counter()
     for seed in range(max(1, PAIRS // AT_ONCE)):
@@ -122,11 +140,12 @@ def test_values_are_read_the_same_or_refused_and_refused_only_after_a_breaking_c
         writers = compile_each(list(olds), proto2=seed % 2 == 1)
         for writer, reader in zip(writers, compile_each(list(news), proto2=seed % 4 in (1, 2)), strict=True):
             passes = all(found.verdict == "Note" for found in reader.compare(writer))
-            convert, read = reader.make_converter(writer), reader.make_reader(reader)
+            read_old, read = reader.make_reader(writer), reader.make_reader(reader)
             for _ in range(8):
                 written = draw_message(random, writer.message)
+                seen["renumbered"] += check_migration(reader, writer, written)
                 try:
-                    payload = convert(written.SerializeToString())
+                    read_old(payload := written.SerializeToString())
                 except MisfitError:
                     assert not passes, (seed, writer.message.name)
                     seen["refused"] += 1
@@ -135,3 +154,4 @@ def test_values_are_read_the_same_or_refused_and_refused_only_after_a_breaking_c
                 assert read(reader.encode(read(payload))) == read(payload)
                 seen["compatible" if passes else "unaffected"] += 1
     assert min(seen[outcome] for outcome in ("refused", "compatible", "unaffected")) > seen.total() / 20
+    assert seen["renumbered"]

@@ -1,6 +1,8 @@
 """Contracts of topics: what histories have found, and defects that the checks have to find."""
 
+import json
 from datetime import timedelta
+from unittest.mock import patch
 
 import pytest
 
@@ -68,6 +70,39 @@ def test_many_topics_share_a_registry_with_a_limit_and_their_conditions_stay():
 def _exhaust_limit(simulation):
     simulation.registries.cut_off(which="here", retry_after=1, then=0)
     simulation.faults.wait(time="70s")
+
+
+@pytest.mark.parametrize(("to", "divisor"), [("Avro", None), ("Avro", "100"), ("JSONSchema", "100.0")])
+def test_a_dry_run_shows_the_records_that_its_migration_then_writes(to, divisor):
+    with story("contracts", _REGISTERS) as simulation:
+        simulation.meanings.migrate(to=to, divisor=divisor)
+        assert simulation.get_status(Key("ReplayJob", "shop", "paid"))["phase"] == "Completed"
+        plan = ("replay", "plan", "paid", "-n", "shop", "-o", "json")
+        assert "migrated" not in json.loads(simulation.command(*plan).stdout)
+        first = json.loads(simulation.command(*plan, "--records").stdout)["migrated"][0]
+        assert json.loads(first["after"])["at"] == 1000 * json.loads(first["before"])["at"]
+        simulation.delete(Key("User", "shop", "payments-reader"))
+        simulation.wait(4)
+        for name, flags, code in (("paid-trial", (), 0), ("paid", ("--records",), 3)):
+            result = simulation.command("replay", "plan", name, "-n", "shop", *flags)
+            assert (result.exit_code, "jane@" in result.output) == (code, False)
+            assert "no migrated record is shown" in result.output
+
+
+def test_records_are_shown_with_the_versions_of_a_registry_as_the_plan_has_frozen_them():
+    with story("contracts", _REGISTERS) as simulation:
+        simulation.schemas.produce(version=-1, place="header")
+        simulation.conversions.replay(kind="Migrate", shape="noted", where="elsewhere", on_invalid="Skip", then=4)
+        acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
+        simulation.apply(
+            "User", "shop", "reader", {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
+        )
+        simulation.wait(4)
+        with patch("sluice.kafka.schema_registry.connect_by_http", simulation.registries._connect):
+            result = simulation.command("replay", "plan", "orders-1", "-n", "shop", "--records")
+        assert result.exit_code == 0, result.output
+        assert '"note":null' in result.output
+        assert "differs from the plan's" not in result.output
 
 
 def _replay_across_reordered_symbols(kind):

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli.browse.options import AsUser, ConfigFile
 from sluice.cli.options import Context, ManifestFormat, Namespace, add_commands, add_group, parse_seconds
 from sluice.cli.replay import selection_options as selects
 
@@ -100,13 +101,24 @@ def plan(
             "--output", "-o", help="Print the plan in a machine-readable format, as it is in the object's status."
         ),
     ] = None,
+    records: Annotated[
+        bool | None,
+        typer.Option(
+            "--records/--no-records",
+            help="For a migration: read a few records with your own credentials, and show them before and after.",
+            show_default="for a dry run",
+        ),
+    ] = None,
+    user: AsUser = None,
+    config: ConfigFile = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
     """Show the plan of a replay: the range of each partition or, for a Rewind, the old and the new position."""
     from sluice.cli.replay.plan_output import run_plan
 
-    raise typer.Exit(run_plan(job, namespace, context, output.value if output else None))
+    form = output.value if output else None
+    raise typer.Exit(run_plan(job, namespace, context, form, records=records, user=user, config=config))
 
 
 def watch(job: Job, namespace: Namespace = None, context: Context = None) -> None:
@@ -249,6 +261,15 @@ def create(
             "DeadLetter=TOPIC.",
         ),
     ] = None,
+    samples: Annotated[
+        str | None,
+        typer.Option(
+            metavar="HOW",
+            help="Validate values, and report them as: Redacted or Full. With Full, the status has the contents of"
+            " invalid records and of a dry run's samples, for everybody who may read ReplayJobs.",
+            show_default="Redacted",
+        ),
+    ] = None,
     schema: Annotated[
         str | None,
         typer.Option(
@@ -288,6 +309,7 @@ def create(
         skip_present,
         on_invalid,
         on_error,
+        samples=samples,
         where=where,
         text=text,
         hex=is_hex,

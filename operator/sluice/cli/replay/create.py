@@ -44,6 +44,7 @@ class SelectionFlags(SearchSelection):
     skip_present: str | None = None
     on_invalid: str | None = None
     on_error: str | None = None
+    samples: str | None = None
 
 
 @dataclass(frozen=True)
@@ -366,12 +367,15 @@ def selection_fields(flags: SelectionFlags) -> dict[str, Any]:
         if "value" not in select:
             raise ValueError("--on-error works only with --where: leave it out")
         select["value"]["onError"] = flags.on_error.capitalize()
+    validation = parse_on_invalid(flags.on_invalid)
+    if flags.samples is not None:
+        validation.setdefault("validation", {})["samples"] = flags.samples.capitalize()
     return {
         **({"select": select} if select else {}),
         **({"excludeReplayed": True} if flags.exclude_replayed else {}),
         **({"provenance": "Headers"} if flags.provenance else {}),
         **({"skipPresent": parse_skip_present(flags.skip_present)} if flags.skip_present is not None else {}),
-        **parse_on_invalid(flags.on_invalid),
+        **validation,
     }
 
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Final
 
+import typer
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
@@ -13,13 +16,17 @@ from rich.text import Text
 from sluice.api.base import Condition
 from sluice.api.choices import VersionConversion
 from sluice.api.objects import ReplayJob
-from sluice.api.replay_estimate import ReplayEstimate
+from sluice.api.replay_estimate import MigratedRecord, ReplayEstimate
 from sluice.api.replay_pace import Pace
-from sluice.api.replay_plan import ReplayPlan, TopicPlan
+from sluice.api.replay_plan import ReplayPlan, SchemaMapping, TopicPlan
 from sluice.api.replay_rewind import RewindStatus
+from sluice.api.replay_target import TargetSchema
+from sluice.cli.archive.terminal import INCOMPLETE, print_note
+from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import format_duration, format_output, print_table
 from sluice.kube.client import Kube
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.replay.expression_report import describe_problems, selects_unevaluated
 from sluice.plan.replay.planning.conversion import describe_version
 from sluice.plan.replay.planning.range_and_target_warnings import describe_unread_offsets
@@ -36,16 +43,55 @@ _START_SECONDS: Final = 20
 """Overhead of a replay before and after its workers copy: pods start, and the operator checks them at intervals."""
 
 
-def run_plan(name: str, namespace: str | None, context: str | None, output: str | None = None) -> int:
-    """Print a replay's plan; return exit code 1 if it has none yet."""
+def run_plan(
+    name: str,
+    namespace: str | None,
+    context: str | None,
+    output: str | None = None,
+    *,
+    records: bool | None = None,
+    user: str | None = None,
+    config: Path | None = None,
+) -> int:
+    """Print a replay's plan. The exit code is 1 if it has none yet, and 3 if ``records`` is set and they are missing.
+
+    ``records``: whether to read and show migrated records. None: only for a dry run whose status has none, as text.
+    """
     job = _read(name, namespace, context)
+    status, flags = job.status, AccessFlags(None, user, config, namespace, context)
+    migrates = job.spec.target_ is not None and job.spec.target_.schema_ is TargetSchema.MIGRATE
+    is_asked = bool(records or (records is None and (user or config)))
+    if is_asked and not migrates:
+        return print_note(f"{name} migrates no records, so leave out --records, --user and --config", 2)
+    is_usual = (
+        records is None and job.spec.dry_run and not output and not (status.estimate and status.estimate.migrated)
+    )
+    parts = status.model_dump(mode="json", by_alias=True, exclude_none=True, include={"plan", "estimate", "rewind"})
+    code = (0 if parts else 1) if output else print_plan(job)
+    if migrates and (is_asked or is_usual) and status.plan is not None and status.plan.offsets:
+        found = _read_migrated(job, status.plan, flags)
+        code = INCOMPLETE if is_asked and not found else code
+        parts["migrated"] = [one.manifest() for one in found]
+        print_lines(*migrated_lines([] if output else found))
     if output is not None:
-        parts = job.status.model_dump(
-            mode="json", by_alias=True, exclude_none=True, include={"plan", "estimate", "rewind"}
-        )
         print(format_output(parts, output))
-        return 0 if parts else 1
-    return print_plan(job)
+    return code
+
+
+def _read_migrated(job: ReplayJob, plan: ReplayPlan, flags: AccessFlags) -> list[MigratedRecord]:
+    """Some records as the plan migrates them; if there are none, the reason is printed."""
+    from sluice.cli.replay.migrated_records import read_migrated_records  # late: it loads a worker's libraries
+
+    try:
+        if not (found := asyncio.run(read_migrated_records(job, plan, flags))):
+            print_note("no migrated record is shown, since the replay selects none of the values that were sampled")
+    except typer.Exit:
+        print_note(
+            "so no migrated record is shown. A dry run with spec.validation.samples: Full (--samples Full) puts some"
+            " into its status, where everybody who may read ReplayJobs can see them"
+        )
+        return []
+    return found
 
 
 def print_plan(job: ReplayJob) -> int:
@@ -137,11 +183,30 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
         for one in of.schema_map or ():
             to = f"id {one.to_id}" if one.to_id is not None else f"GUID {one.to_guid}" if one.to_guid else "no id"
             yield f"  {describe_version(one)} → " + _CONVERSIONS[one.by].format(to)
+            yield from _describe_changes(one)
     if pace is not None:
         long = format_duration(found.offsets // pace.records_per_second) if pace.records_per_second else None
         yield f"pace: {pace}" + (f"; at that pace the whole range takes {long}" if long else "")
     for warning in found.warnings:
         yield f"warning: {warning}"
+
+
+def _describe_changes(one: SchemaMapping) -> Iterator[str]:
+    for title, names in (("dropped", one.dropped_fields), ("set to their default", one.defaulted_fields)):
+        if names:
+            yield f"    {title}: {', '.join(names)}"
+    yield from (f"    {note}" for note in one.notes or ())
+    if one.unlisted:
+        yield f"    and {format_count(one.unlisted, 'more change')}, for which the plan has no room"
+
+
+def migrated_lines(records: Sequence[MigratedRecord]) -> Iterator[str]:
+    """The values of records before and after their migration."""
+    for one in records:
+        version = "" if one.version is None else f", version {one.version}"
+        yield f"record {one.topic}/{one.partition}/{one.offset}{version}"
+        yield escape_controls(f"  before: {one.before}")
+        yield escape_controls(f"  invalid: {one.reason}" if one.after is None else f"  after:  {one.after}")
 
 
 def plan_table(found: ReplayPlan) -> Table:
@@ -174,6 +239,7 @@ def estimate_lines(found: ReplayEstimate, *, included: bool = False) -> Iterator
     yield from describe_problems(found.expression_problems or (), included=included, estimated=True)
     if found.problem:
         yield f"the replay would fail: {found.problem}"
+    yield from migrated_lines(found.migrated or ())
 
 
 def sample_table(found: ReplayEstimate) -> Table:

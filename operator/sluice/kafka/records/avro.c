@@ -22,6 +22,7 @@ enum {
     UTF8,
     UUID,
     DIGITS,   /* checks a decimal: the data has the largest and the smallest one, of SIZE bytes each */
+    RESCALE,  /* as NUMBER, but writes it in another unit: the data has a factor and a divisor. Nothing is rounded */
 };
 enum { NOTHING, SAME, WITH_LENGTH, AS_FLOAT, AS_DOUBLE };
 enum { PREFIXED = -1, REST = -2 };
@@ -154,6 +155,17 @@ static inline int64_t run_number(state *s, const int64_t *step)
     return step[OUTPUT] ? put_number(s, number) : 0;
 }
 
+static int64_t run_rescale(state *s, const int64_t *step)
+{
+    const int64_t *data = step + CHILDREN + step[COUNT];
+    int64_t number = 0, factor = data[0], divisor = data[1];
+    TRY(read_number(s, step, step[SIZE], &number));
+    TRY(run_checks(s, step, s->at, number));
+    if (number % divisor || number > INT64_MAX / factor || number < INT64_MIN / factor)
+        return MISFIT(step, REFUSED);
+    return put_number(s, number / divisor * factor);
+}
+
 static inline int64_t run_text(state *s, const int64_t *step)
 {
     int64_t size = step[SIZE] == REST ? s->end - s->at : step[SIZE];
@@ -244,6 +256,8 @@ static int64_t run(state *s, int64_t offset, int levels)
         return run_blocks(s, step, levels);
     case NUMBER:
         return run_number(s, step);
+    case RESCALE:
+        return run_rescale(s, step);
     case BOOLEAN:
         if (s->at == s->end)
             return SHORT;

@@ -52,14 +52,18 @@ def convert_and_validate(
     validator = compile_validators(rules.values or _FAIL)
     converted, wrong = columns, Findings()
     if rules.mappings:
-        converter = _compile_converter(rules.read_by, rules.read_there, rules.mappings)
+        converter = compile_converter(rules.read_by, rules.read_there, rules.mappings)
         converted, wrong = converter.convert(columns, wanted, partition)
-    # A migration writes only valid values.
-    if not any(mapping.by in (VersionConversion.RULES, VersionConversion.EXPRESSION) for mapping in rules.mappings):
+    if not migrates(rules):  # a migration writes only valid values
         wrong += validator.validate(converted, _leave_out(wanted, wrong))
     wrong.sort()
     validator.fail_if_asked(columns, wrong, where)
     return converted, _leave_out(wanted, wrong), wrong
+
+
+def migrates(rules: RecordRules) -> bool:
+    """Whether the rules write values in the target's current schema."""
+    return any(mapping.by in (VersionConversion.RULES, VersionConversion.EXPRESSION) for mapping in rules.mappings)
 
 
 def _leave_out(wanted: Mask, wrong: Findings) -> Mask:
@@ -127,7 +131,7 @@ class RecordConverter:
         if mapping.cel is not None:
             values, misfits = _collect(self._evaluate(columns, group, mapping.cel, current, partition), group, prefix)
         elif isinstance(current, AvroSchema) and isinstance(writer, AvroSchema):
-            converted = convert_payloads(current.resolve(writer), group.payloads, prefix)
+            converted = convert_payloads(current.plan_conversion(writer), group.payloads, prefix)
             values, misfits = converted.values, converted.misfits
         else:
             values, misfits = _collect(apply_each(self._make_converter(current, writer), group.payloads), group, prefix)
@@ -154,7 +158,7 @@ class RecordConverter:
                 yield MisfitError(f"the result of its migration doesn't fit the target's schema: {error}")
 
 
-_compile_converter: Final = cache(RecordConverter)
+compile_converter: Final = cache(RecordConverter)
 
 
 def _encode_frame(mapping: VersionMapping, old: Frame | None, indexes: tuple[int, ...]) -> bytes:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from functools import cache, lru_cache
 from itertools import repeat
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import numpy as np
 import orjson
@@ -17,7 +17,7 @@ from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
 from sluice.schema.avro import AvroSchema
 from sluice.schema.compiled import NOT_JSON, CompiledSchema, MisfitError, NotJsonError, Violation
-from sluice.schema.json_schema import parse_exactly
+from sluice.schema.json_schema import JsonSchema
 from sluice.schema.schema import Schema
 from sluice.schema.versions import VersionFinder
 
@@ -84,7 +84,8 @@ class ValueVersions:
             if finder.listed:
                 names |= {"schemaVersion": version.number} | ({} if version.id is None else {"schemaId": version.id})
             if self._plain:
-                values = apply_each(parse_exactly if own_shape else parse_json, group.payloads)
+                parse = cast(JsonSchema, finder.compile(version)).parse_with_units if own_shape else parse_json
+                values = apply_each(parse, group.payloads)
             else:
                 writer = finder.find_writer(frame)
                 values = _read_each(None if own_shape else finder.compile(finder.current), writer, group, fields)

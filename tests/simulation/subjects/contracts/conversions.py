@@ -181,6 +181,8 @@ class Conversions(Subject):
         shape = original.shape if replay.kind == "Translate" else replay.shape
         if replay.versions.get(schema_id) != shape or meant is None or model.decode(shape, payload) != meant:
             violate("a converted record means what its original meant", details)
+        if replay.kind != "Translate":
+            self._check_lists(replay, original)
         if is_in_header != model.unframe(original.record)[2]:
             violate("an id stays where it was", details)
         key, place = original.record.key, original.partition
@@ -189,6 +191,16 @@ class Conversions(Subject):
             place = model.HASHES["Murmur2"](key) % PARTITIONS
         if (record.key, partition) != (key, place):
             violate("a key is what and where the target's writers would make it", details)
+
+    def _check_lists(self, replay, original):
+        old, new = (set(model.list_fields(shape)) for shape in (original.shape, replay.shape))
+        expected = [old & set(_ADDED), set()] if original.schema_id == replay.by_expression else [old - new, new - old]
+        for row in self.simulation.get_status(replay.key).get("plan", {}).get("schemaMap", ()):
+            listed = [{name.split(".")[1] for name in row.get(of, ())} for of in ("droppedFields", "defaultedFields")]
+            if row.get("fromId") == original.schema_id and not row.get("key") and listed != expected:
+                self.simulation.violate(
+                    "a plan lists the fields that are dropped and those that get a default", f"{row} for {expected}"
+                )
 
     def _check_dead_letter(self, replay, record):
         original = self.simulation.schemas.orders[_read_number(record)]

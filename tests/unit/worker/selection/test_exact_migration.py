@@ -84,7 +84,7 @@ def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target
 @pytest.mark.parametrize(
     ("source", "cel", "target", "cause"),
     [
-        (TIME, "value", avro(MICROS, 0), "can't hold it exactly; to round it, use"),
+        (TIME, "value", avro(MICROS, 0), "more exact than timestamp-micros; to round it, use"),
         (TIME, "{'a': value.a + duration('1s')}", TIME, "exact value and duration; to round it, use"),
         (TIME, "{'wait': value.a}", TIME, "Duration can't be made of"),
         (text(2**64), "{'a': value.a == 1.0}", text(0), "exact value and double"),

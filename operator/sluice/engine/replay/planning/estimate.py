@@ -8,14 +8,14 @@ import logging
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from itertools import accumulate
 from typing import Final
 
 from sluice.api.choices import OnInvalid
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
-from sluice.api.replay_estimate import ReplayEstimate, SampleRecord
+from sluice.api.replay_estimate import MigratedRecord, ReplayEstimate, SampleRecord
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_validation import Samples
 from sluice.engine.replay.archive import open_source_log
@@ -31,12 +31,15 @@ from sluice.plan.replay.planning.redrive import follows_pointers
 from sluice.plan.text import format_count
 from sluice.schema.schema import Schemas
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, DryRunResult
+from sluice.worker.migration_samples import MigrationSample
 from sluice.worker.selection.record_rules import RecordRules, RedriveRules
 
 logger = logging.getLogger(__name__)
 
 _BATCHES: Final = 16
 """Number of batches sampled from all over the range."""
+_LONGEST_VALUE: Final = 2000
+"""Characters of a migrated value in the status."""
 _MOST_BYTES: Final = 16 * 1024 * 1024
 """Limit on all sampled batches together: a topic may accept batches of any size."""
 _SECONDS: Final = 60.0
@@ -105,7 +108,7 @@ async def estimate_dry_run(
     if not specimens:
         why = "no records were found in the range: their transactions were aborted, or Kafka has deleted them meanwhile"
         return None, f"there is no estimate, since {why}. {_RETRY}"
-    rules_by_topic = {topic: _build_trial_rules(job.spec, by) for topic, by in zip(sources, schemas, strict=True)}
+    rules_by_topic = {topic: build_trial_rules(job.spec, by) for topic, by in zip(sources, schemas, strict=True)}
     full = job.spec.validation is not None and job.spec.validation.samples is Samples.FULL
     try:
         trial_result = await _run_trial_process(
@@ -125,10 +128,17 @@ async def estimate_dry_run(
     estimate = estimate_replay(
         job.spec, offsets, shard_count(plan), trial_result.batches, samples, trial_result.problem
     )
-    return estimate, None
+    return estimate.model_copy(update={"migrated": [*map(_shorten, trial_result.migrated)] or None}), None
 
 
-def _build_trial_rules(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
+def _shorten(sample: MigrationSample) -> MigratedRecord:
+    """A sample for the status, which has little room."""
+    fields = asdict(sample)
+    long = {name: text for name, text in fields.items() if isinstance(text, str) and len(text) > _LONGEST_VALUE}
+    return MigratedRecord.model_validate(fields | {name: text[:_LONGEST_VALUE] + "…" for name, text in long.items()})
+
+
+def build_trial_rules(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
     """The rules that can be applied to a record without knowing other records; invalid records are counted."""
     select, validation = spec.select, spec.validation
     counted = {"on_invalid": OnInvalid.SKIP, "dead_letter_topic": None}

@@ -12,11 +12,19 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import SchemaMapping
 from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
 from sluice.cel.expressions import compile_cel_value
+from sluice.plan.replay.planning.migration_changes import (
+    LISTS,
+    MOST_LISTED_BYTES,
+    describe_difference,
+    find_changes,
+    limit_lists,
+    sort_differences,
+)
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.schema.compatibility import hash_text
-from sluice.plan.text import format_count
-from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.plan.text import format_count, join_some
+from sluice.schema.compiled import ChangeVerdict, MigrationChanges, SchemaDifference
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
 from sluice.schema.schema import Schema, Schemas, VersionMapping, compile_schema
 from sluice.schema.texts import SchemaText, SchemaVersion
@@ -24,6 +32,7 @@ from sluice.schema.versions import VersionFinder
 
 _MOST_WARNINGS: Final = 5
 _LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
+_BY_EXPRESSION: Final = "An entry in spec.target.migrations converts it by an expression"
 FoundIds = Mapping[tuple[bool, SchemaText], int | None]
 """The ids under which the target's registry has schemas of the source, by whether they are of keys and by text."""
 
@@ -88,10 +97,23 @@ def find_migrated_versions(migration: Migration, versions: Sequence[SchemaVersio
     return [version for place, version in enumerate(versions, 1) if (version.number or place) == migration.from_version]
 
 
-def list_schema_map(schemas: Schemas) -> list[SchemaMapping] | None:
-    """The mappings as a plan shows them; their expressions are in the spec."""
+def list_schema_map(schemas: Schemas, topic_count: int = 1) -> list[SchemaMapping] | None:
+    """The mappings as a plan of so many topics shows them, with their effects. Their expressions are in the spec."""
+    lists = limit_lists(_list_changes(schemas), MOST_LISTED_BYTES // topic_count)
     rows = ({name: value for name, value in asdict(one).items() if name != "cel"} for one in schemas.mappings)
-    return [SchemaMapping.model_validate(row) for row in rows] or None
+    return [SchemaMapping.model_validate(row | own) for row, own in zip(rows, lists, strict=True)] or None
+
+
+def _list_changes(schemas: Schemas) -> list[MigrationChanges]:
+    """The effects of each mapping on values."""
+    source, target = schemas.read_by, schemas.read_there
+    texts = {(one.id, one.guid): one.text for one in VersionFinder(source).versions} if source else {}
+    return [
+        find_changes(target.text, texts[one.from_id, one.from_guid], one.cel)
+        if target and one.by in (VersionConversion.RULES, VersionConversion.EXPRESSION)
+        else MigrationChanges()
+        for one in schemas.mappings
+    ]
 
 
 def restore_mappings(shown: Sequence[SchemaMapping], present: Sequence[VersionMapping]) -> tuple[VersionMapping, ...]:
@@ -99,7 +121,8 @@ def restore_mappings(shown: Sequence[SchemaMapping], present: Sequence[VersionMa
     cels = {(one.key, one.from_id, one.from_guid): one.cel for one in present}
     return tuple(
         VersionMapping(
-            **one.model_dump(mode="json", by_alias=False), cel=cels.get((one.key, one.from_id, one.from_guid))
+            **one.model_dump(mode="json", by_alias=False, exclude=set(LISTS)),
+            cel=cels.get((one.key, one.from_id, one.from_guid)),
         )
         for one in shown
     )
@@ -220,11 +243,7 @@ def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Sche
 
 def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[ChangeVerdict, str]]:
     """The gravest difference of each version whose records may not arrive in the target as they are."""
-    source, target = schemas.read_by, schemas.read_there
-    if source is None or target is None:
-        return
-    texts = {(version.id, version.guid): version.text for version in VersionFinder(source).versions}
-    for mapping in schemas.mappings:
+    for mapping, changes in zip(schemas.mappings, _list_changes(schemas), strict=True):
         name = f"{describe_version(mapping)} of topic {spec.source.topic}"
         if mapping.by == VersionConversion.INVALID:
             remedy = "register it there or add it to spec.schema.versions, since a replay registers nothing"
@@ -232,12 +251,16 @@ def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[Change
                 ChangeVerdict.BREAKING,
                 f"{_name_topic(spec, target=True)} doesn't have the schema of {name}: {remedy}",
             )
-        elif mapping.by == VersionConversion.RULES and (
-            found := _compare(target.text, texts[mapping.from_id, mapping.from_guid])
-        ):
+        elif changes.differences:
+            found, *others = sort_differences(changes.differences)
             effect = "has a difference from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
-            text = f"{name} {effect} the schema of {_name_topic(spec, target=True)}: {_describe_difference(found)}"
-            yield found.verdict, f"{text}. An entry in spec.target.migrations converts it by an expression"
+            text = f"{name} {effect} the schema of {_name_topic(spec, target=True)}: {describe_difference(found)}"
+            text += f" (and {format_count(len(others), 'more difference')})" if others else ""
+            yield found.verdict, text if mapping.cel else f"{text}. {_BY_EXPRESSION}"
+        if changes.dropped and changes.defaulted and mapping.cel is None:
+            dropped, defaulted = (join_some(list(dict.fromkeys(some))) for some in (changes.dropped, changes.defaulted))
+            text = f"{name} loses {dropped}, and gets a default for {defaulted}"
+            yield ChangeVerdict.NOTE, f"{text}: if fields were renamed, add an entry to spec.target.migrations"
 
 
 @lru_cache(1024)
@@ -250,10 +273,6 @@ def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
     except ValueError as error:
         return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is invalid: {error}")
     return min(differences, key=lambda one: list(ChangeVerdict).index(one.verdict), default=None)
-
-
-def _describe_difference(found: SchemaDifference) -> str:
-    return f"{found.field}: {found.reason}" if found.field else found.reason
 
 
 def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str]:
@@ -273,7 +292,7 @@ def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str
     if spec.select is not None and spec.select.value is not None and (source := schemas.read_by) is not None:
         losses += (
             f"version {version.number} of topic {spec.source.topic} may not be readable in the current shape"
-            f" ({_describe_difference(found)}): spec.select.value.onError decides about such records"
+            f" ({describe_difference(found)}): spec.select.value.onError decides about such records"
             for version in source.versions
             if (found := _compare(source.text, version.text)) and found.verdict is ChangeVerdict.BREAKING
         )

@@ -29,6 +29,7 @@ from sluice.plan.replay.planning import (
     selection,
 )
 from sluice.plan.replay.planning import target as replay_target
+from sluice.plan.replay.planning.migration_changes import LISTS
 from sluice.plan.replay.planning.plan_input import (
     DEFAULT_MAX_BATCH_BYTES,
     PlanInput,
@@ -87,8 +88,8 @@ class _FrozenTopic:
     name: str | None
     """The topic's name in the plan's partitions: None if it is the only source."""
 
-    def build_topic_plan(self) -> TopicPlan:
-        """The topic's entry in the plan."""
+    def build_topic_plan(self, topic_count: int) -> TopicPlan:
+        """The topic's entry in a plan of so many topics."""
         spec, found = self.spec, self.observed
         schemas = found.schemas
         redrives = spec.mode is Mode.REDRIVE
@@ -102,7 +103,7 @@ class _FrozenTopic:
             schema_hash=schemas.validation_hash,
             source_schema_hash=schemas.read_by.hash if schemas.read_by else None,
             target_schema_hash=schemas.read_there.hash if schemas.read_there else None,
-            schema_map=conversion.list_schema_map(schemas),
+            schema_map=conversion.list_schema_map(schemas, topic_count),
             target_partitions=len(found.target.partitions) if by_key else None,
             residency=list(found.boundary.regions) or None,
         )
@@ -158,7 +159,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     for source in frozen:
         if refusal := archive.explain_refused_archive(source.spec, source.asked, source.observed, source.ranges):
             return PlanResult(None, refusal)
-    topics = [source.build_topic_plan() for source in frozen]
+    topics = [source.build_topic_plan(len(frozen)) for source in frozen]
     partitions, common = _assign_partitions(frozen, spec.parallelism)
     first, *others = observed
     routes = redrive.destinations(spec, first)
@@ -222,7 +223,8 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
     before, now = topic_plans(spec, plan), topic_plans(spec, later)
     topic_schemas = [{name: getattr(topic, name) for name in _SCHEMAS} for topic in now]
     topics = [topic.model_copy(update=schemas) for topic, schemas in zip(before, topic_schemas, strict=True)]
-    if topics == before:
+    lists = {"schema_map": {"__all__": set(LISTS)}}  # which the plans of earlier releases lack
+    if [one.model_dump(exclude=lists) for one in topics] == [one.model_dump(exclude=lists) for one in before]:
         return plan
     warning = f"the schemas of topics have changed since plan {plan.hash} was made: this plan uses the new ones"
     changed = topic_schemas[0] if plan.topics is None else {"topics": topics}
@@ -285,6 +287,9 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
     later |= {"partitioners"}
     left_out = {"hash", "planned_at", "warnings", "partitions", "sharing"} | {n for n in later if not getattr(plan, n)}
     content = plan.model_dump(mode="json", exclude=left_out) | record_settings(spec) | redrive.hashed_routing(spec)
+    for of in (content, *content.get("topics", ())):
+        if of.get("schema_map"):
+            of["schema_map"] = [{name: row[name] for name in row if name not in LISTS} for row in of["schema_map"]]
     for topic in content.get("topics", ()):
         if topic["schema_map"] is None:
             del topic["schema_map"]

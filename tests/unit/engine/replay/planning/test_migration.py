@@ -16,6 +16,8 @@ from sluice.cli.replay.plan_output import plan_lines
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning import selection
+from sluice.plan.replay.planning.frozen_plan import _hashed_content, with_plan_hash, with_schemas_of
+from sluice.plan.replay.planning.migration_changes import LISTS
 from tests.support.schema_registry import StandInRegistry
 from tests.unit.engine.replay.replays import (
     add_source,
@@ -333,3 +335,46 @@ async def test_the_entry_of_an_ended_replay_has_no_versions_which_earlier_releas
     ended = replace(listed.traces.ledger[LedgerState.STARTED], state=LedgerState.COMPLETED)
     assert "packed" not in ended.to_json()
     assert LedgerEntry.from_json(ended.key, ended.to_json()).plan == ended.plan
+
+
+async def test_the_plan_names_the_fields_of_each_version_that_are_dropped_or_get_a_default(listed):
+    put_topic(listed, topicName="source", schema=list_versions({1: CENTS, 2: order(id="long", cents="long")}))
+    await start_replay(listed, target=MIGRATE | {"migrations": [{"fromVersion": 1, "cel": "{'id': 1}"}]})
+    shown = [(one["droppedFields"], one["defaultedFields"]) for one in listed.job.status["plan"]["schemaMap"]]
+    assert shown == [(["value.cents"], ["value.note"]), (["Order.cents"], ["Order.note"])]
+    assert "version 2 (id 2) of topic source loses Order.cents, and gets a default for Order.note" in list_warnings(
+        listed
+    )
+    entry = listed.traces.ledger[LedgerState.STARTED]
+    assert {"    dropped: Order.cents", "    set to their default: value.note"} < set(plan_lines("a", "b", entry.plan))
+    # Release 0.3.0 refuses a stored plan with fields that it doesn't know.
+    assert "Fields" not in json.dumps(json.loads(entry.to_json())["planMore"])
+
+
+async def test_a_plan_without_lists_keeps_its_hash_and_so_its_approvals(listed):
+    asked = MIGRATE | {"migrations": [{"fromVersion": 1, "cel": "{'id': value.cents}"}]}
+    await start_replay(listed, target=asked)
+    spec = ReplayJobSpec.model_validate(listed.get(listed.job.key)["spec"])
+    now = listed.traces.ledger[LedgerState.STARTED].plan
+    rows = [one.model_copy(update=dict.fromkeys(LISTS)) for one in now.schema_map]
+    earlier = now.model_copy(update={"schema_map": rows})
+    assert earlier != now
+    assert with_plan_hash(spec, earlier).hash == now.hash
+    assert with_schemas_of(spec, earlier, now) is earlier
+    known = {"key", "version", "from_id", "from_guid", "to_id", "to_guid", "by"}
+    assert _hashed_content(spec, now)["schema_map"][0].keys() == known
+
+
+@pytest.mark.parametrize("samples", ["Redacted", "Full"])
+async def test_a_dry_runs_status_has_migrated_records_only_if_the_spec_asks_for_them(listed, samples):
+    values = [in_front(1) + encode(CENTS, {"cents": 1999}), in_front(2) + encode(FIRST, {"id": 1999})]
+    add_source(listed, "source", [(b"k", value) for value in values])
+    await plan(listed, dryRun=True, target=MIGRATE, validation={"onInvalid": "Skip", "samples": samples})
+    estimate = listed.job.status["estimate"]
+    if samples == "Redacted":
+        assert "migrated" not in estimate
+        return
+    assert {(one["version"], one["before"], one.get("after"), "reason" in one) for one in estimate["migrated"]} == {
+        (1, '{"cents":1999}', None, True),
+        (2, '{"id":1999}', '{"id":1999,"note":""}', False),
+    }

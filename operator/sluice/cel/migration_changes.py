@@ -1,0 +1,271 @@
+"""The effects of a migration's expression, found from its syntax and both schemas before any record is read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from sluice.cel.expressions import VARIABLES
+from sluice.cel.parser import CelParser
+from sluice.cel.syntax import Syntax
+from sluice.schema.compiled import DIVISION_ADVICE, ChangeVerdict, MigrationChanges, SchemaDifference
+from sluice.schema.value_types import Types, ValueType, is_unknown, unite
+
+_ITEM: Final = "[]"
+"""The step to any item of a list, or to any value of a map."""
+_PASSING_ON: Final = ("dyn", "or", "orValue", "value", "optional.of", "optional.ofNonZeroValue")
+_BLIND: Final = ("has", "size", "type", "hasValue")
+"""Functions that see nothing of their argument's contents."""
+_MOST_STEPS: Final = 20_000
+_Path = tuple[str, ...]
+
+
+@dataclass(frozen=True, eq=False)
+class _Source:
+    """A part of the source's value."""
+
+    path: _Path
+    types: Types
+
+
+@dataclass(frozen=True, eq=False)
+class _Built:
+    """A map or list that the expression builds. Items, and values under computed keys, are at `_ITEM`."""
+
+    kind: type
+    parts: dict[str, list[_Value]] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class _Number:
+    """A computed number. ``division``: the text of a division of whole numbers that it comes from."""
+
+    is_whole: bool
+    division: str | None = None
+
+
+_Value = _Source | _Built | _Number
+_Scope = Mapping[str, list[_Value]]
+
+
+def describe_migration(cel: str, source: Types, target: Types, *, to_json: bool) -> MigrationChanges:
+    """The fields that a valid expression never reads or never sets, and the results that won't fit the target."""
+    tracer = _Tracer(cel, to_json)
+    try:
+        result = tracer.trace(CelParser(cel, VARIABLES).tree, {"value": [_Source((), source)]})
+        tracer.use(result)
+        tracer.write(result, target, (), frozenset())
+        dropped = [*tracer.list_unread((), source), *tracer.undeclared]
+    except RecursionError:
+        return MigrationChanges([SchemaDifference(ChangeVerdict.UNKNOWN, "", "it is too complex to list its fields")])
+    return MigrationChanges(tracer.differences, dropped, tracer.defaulted, tracer.converted)
+
+
+class _Tracer:
+    """Evaluates an expression for all records at once: each part of it has a list of the values that it may have."""
+
+    def __init__(self, text: str, to_json: bool) -> None:
+        self._text, self._to_json, self._steps = text, to_json, 0
+        self._read: set[_Path] = set()
+        self.differences: list[SchemaDifference] = []
+        self.defaulted: list[str] = []
+        self.undeclared: list[str] = []
+        self.converted: list[str] = []
+
+    def _count(self, steps: int = 1) -> None:
+        self._steps += steps
+        if self._steps > _MOST_STEPS:
+            raise RecursionError
+
+    def _warn(self, path: _Path | None, reason: str) -> None:
+        self.differences.append(SchemaDifference(ChangeVerdict.UNKNOWN, "" if path is None else _name(path), reason))
+
+    def trace(self, node: Syntax, scope: _Scope) -> list[_Value]:
+        """The values of a part of the expression. Those of no interest, such as texts, are left out."""
+        if node.kind == "constant":
+            return [_Number(isinstance(node.value, int))] * isinstance(node.value, int | float)
+        if node.kind == "variable":
+            return scope.get(node.name, [_Number(True)] * (node.name in ("offset", "partition")))
+        if node.kind == "macro":
+            return self._trace_macro(node, scope)
+        parts = [self.trace(part, scope) for part in node.parts]
+        self._count(sum(map(len, parts)))
+        if node.kind == "list":
+            return [_Built(list, {_ITEM: [value for values in parts for value in values]})]
+        if node.kind == "map":
+            built = _Built(dict)
+            for key, keys, values in zip(node.parts[::2], parts[::2], parts[1::2], strict=True):
+                self.use(keys)
+                built.parts.setdefault(_name_step(key), []).extend(values)
+            return [built]
+        if node.kind == "lookup":
+            self.use(parts[1])
+            return self._enter(parts[0], _name_step(node.parts[1]))
+        return self._trace_operation(node, parts)
+
+    def _trace_operation(self, node: Syntax, parts: list[list[_Value]]) -> list[_Value]:
+        values = [value for some in parts for value in some]
+        if node.name == "?:":
+            self.use(parts[0])
+            return [*parts[1], *parts[2]]
+        if node.name in _PASSING_ON or (node.name == "+" and any(map(_is_list, values))):
+            return values
+        if node.name not in _BLIND and not any(part.kind == "constant" and part.value is None for part in node.parts):
+            self.use(values)
+        if node.name in ("int", "uint", "size"):
+            return [_Number(True)]
+        if node.name not in ("+", "-", "*", "/", "%", "double") or not all(parts):
+            return []
+        division = next((one.division for one in values if isinstance(one, _Number) and one.division), None)
+        if node.name != "double" and all(any(map(_may_be_whole, some)) for some in parts):
+            return [_Number(True, self._text[node.begin : node.end] if node.name == "/" else division)]
+        self._warn_of_division(None, division)
+        return [_Number(False)]
+
+    def _warn_of_division(self, path: _Path | None, division: str | None) -> None:
+        if division is not None:
+            self._warn(path, f"a record is invalid if {division} has a remainder: {DIVISION_ADVICE.partition('; ')[2]}")
+
+    def _trace_macro(self, node: Syntax, scope: _Scope) -> list[_Value]:
+        among = self.trace(node.parts[0], scope)
+        items = self._enter([one for one in among if _is_list(one) or _is_open(one)], _ITEM)
+        results = [self.trace(part, {**scope, node.value: items}) for part in node.parts[1:]]
+        for values in results[: -1 if node.name == "map" else None]:
+            self.use(values)
+        if node.name in ("map", "filter"):
+            return [_Built(list, {_ITEM: results[-1] if node.name == "map" else items})]
+        return []
+
+    def _enter(self, values: Sequence[_Value], step: str) -> list[_Value]:
+        found: list[_Value] = []
+        for value in values:
+            if isinstance(value, _Built):
+                found += (
+                    one for key, some in value.parts.items() if key == step or _ITEM in (key, step) for one in some
+                )
+            elif isinstance(value, _Source):
+                is_field = any(step in one.fields for one in value.types)
+                if step == _ITEM and any(one.fields for one in value.types):  # a computed key may name any field
+                    self.use([value])
+                found.append(_Source((*value.path, step if is_field else _ITEM), _find_part(value.types, step)))
+        return found
+
+    def use(self, values: Sequence[_Value]) -> None:
+        """Note that these values are read, with all that is in them."""
+        self._count(len(values))
+        for value in values:
+            if isinstance(value, _Source):
+                self._read.add(value.path)
+            elif isinstance(value, _Built):
+                self.use([one for some in value.parts.values() for one in some])
+
+    def list_unread(self, path: _Path, types: Types) -> Iterator[str]:
+        """The fields at or below ``path`` of which the expression reads nothing."""
+        if path in self._read:
+            return
+        names = dict.fromkeys(name for one in types for name in one.fields)
+        if not any(read[: len(path)] == path for read in self._read) and (path or not names):
+            yield _name(path)
+            return
+        for step in names or [_ITEM]:
+            yield from self.list_unread((*path, step), _find_part(types, step))
+
+    def write(self, values: Sequence[_Value], target: Types, path: _Path, outer: frozenset[object]) -> None:
+        """Compare values with the target's types at ``path``. ``outer``: the pairs of records around it."""
+        for value in values:
+            self._count()
+            if isinstance(value, _Number):
+                kinds = {one.kind for one in target}
+                if object in kinds or (float in kinds and (self._to_json or int not in kinds)):
+                    self._warn_of_division(path, value.division)
+            elif is_unknown(target):
+                inner = [one for some in value.parts.values() for one in some] if isinstance(value, _Built) else []
+                self.write(inner, target, path, outer)
+            elif isinstance(value, _Built):
+                self._write_parts(value.kind, value.parts, target, path, outer)
+            else:
+                self._write_source(value, target, path, outer)
+
+    def _write_source(self, value: _Source, target: Types, path: _Path, outer: frozenset[object]) -> None:
+        known = {name for one in target for name in one.names or one.choices or () if isinstance(name, str)}
+        for one in value.types:
+            pair = one.fields, tuple(other.fields for other in target if other.fields)
+            if one.names and known:
+                self.converted.append(f"{_name(path)} keeps the name of its enum's value, not its number")
+                if missing := [name for name in one.names if not _has_like(name, known)]:
+                    self._warn(path, f"the target's enum lacks {', '.join(missing[:5])}, so such records are invalid")
+            elif one.kind in (dict, list) and not (one.fields and pair in outer):
+                parts: dict[str, list[_Value]] = {
+                    step: [_Source((*value.path, step), _find_part((one,), step))] for step in one.fields or [_ITEM]
+                }
+                self._write_parts(one.kind, parts, target, path, outer | {pair})
+
+    def _write_parts(
+        self, kind: type, parts: Mapping[str, list[_Value]], target: Types, path: _Path, outer: frozenset[object]
+    ) -> None:
+        fitting = [one for one in target if one.kind is kind]
+        if (chosen := max(fitting, key=lambda one: _rate_fit(one, parts), default=None)) is None:
+            return
+        first = next(iter(parts.values()), [])
+        is_choice = len(parts) == 1 and chosen.fields and parts.keys().isdisjoint((*chosen.fields, _ITEM))
+        if is_choice and first and all(map(_is_map, first)):
+            self.write(first, target, path, outer)  # {'shop.Card': …} chooses the branch of a union
+            return
+        for name in chosen.fields if _ITEM not in parts else ():
+            if name not in parts and name in chosen.without_default:
+                self._warn((*path, name), "the expression doesn't set it, and it has no default")
+            elif name not in parts:
+                self.defaulted.append(_name((*path, name)) + " (it stays unset)" * self._to_json)
+        for step, values in parts.items():
+            types = _find_part((chosen,), step)
+            if not types:
+                self._warn((*path, step), "the target's schema has no such field, so records that have it are invalid")
+            elif chosen.fields and step not in (*chosen.fields, _ITEM):
+                self.undeclared.append(f"{_name((*path, step))} (it stays in the value, undeclared)")
+            self.write(values, types, (*path, step), outer)
+
+
+def _name(path: _Path) -> str:
+    return "value" + "".join(step if step == _ITEM else f".{step}" for step in path)
+
+
+def _name_step(key: Syntax) -> str:
+    return key.value if key.kind == "constant" and isinstance(key.value, str) else _ITEM
+
+
+def _find_part(types: Types, step: str) -> Types:
+    name = None if step == _ITEM else step
+    return unite(one.find_part(name) for one in types if one.kind in (dict, list, object))
+
+
+def _has_kind(value: _Value, kind: type) -> bool:
+    if isinstance(value, _Source):
+        return any(one.kind is kind for one in value.types)
+    return isinstance(value, _Built) and value.kind is kind
+
+
+def _is_list(value: _Value) -> bool:
+    return _has_kind(value, list)
+
+
+def _is_map(value: _Value) -> bool:
+    return _has_kind(value, dict)
+
+
+def _is_open(value: _Value) -> bool:
+    return _has_kind(value, object)
+
+
+def _may_be_whole(value: _Value) -> bool:
+    return value.is_whole if isinstance(value, _Number) else _has_kind(value, int) or _is_open(value)
+
+
+def _rate_fit(target: ValueType, parts: Mapping[str, object]) -> int:
+    """Higher for the branch of a union that has more of these fields, and fewer others."""
+    return -len(parts.keys() ^ set(target.fields))
+
+
+def _has_like(name: str, known: set[str]) -> bool:
+    """Whether an enum has a name, with or without a prefix."""
+    return name in known or any(other.endswith(f"_{name}") or name.endswith(f"_{other}") for other in known)

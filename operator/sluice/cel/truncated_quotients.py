@@ -1,0 +1,46 @@
+"""In a migration, a division of whole numbers that drops a remainder marks its result, which can't become a fraction.
+
+Arithmetic passes the mark on. ``int()`` removes it, as does every function that isn't listed here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from sluice.cel.operations import EXACT_FUNCTIONS, FUNCTIONS, OPERATORS, NotEvaluatedError, Scope
+from sluice.schema.compiled import DIVISION_ADVICE, TruncatedQuotient
+
+
+def _pass_mark(result: Any) -> TruncatedQuotient:
+    if not isinstance(result, int):
+        raise NotEvaluatedError(DIVISION_ADVICE)
+    return TruncatedQuotient(result)
+
+
+def _mark_results(sign: str) -> Callable[..., Any]:
+    compute = OPERATORS[sign]
+
+    def apply(scope: Scope, a: Any, b: Any, _: str = "") -> Any:
+        result = compute(scope, a, b)
+        is_marked = type(a) is TruncatedQuotient or type(b) is TruncatedQuotient
+        return _pass_mark(result) if is_marked or (sign == "/" and isinstance(result, int) and a % b) else result
+
+    return apply
+
+
+def _sum(items: list[Any]) -> Any:
+    total = FUNCTIONS["sum"][list,](items)
+    return _pass_mark(total) if TruncatedQuotient in map(type, items) else total
+
+
+MIGRATION_OPERATORS: Final = OPERATORS | {sign: _mark_results(sign) for sign in "+-*/"}
+MIGRATION_FUNCTIONS: Final = (
+    FUNCTIONS
+    | EXACT_FUNCTIONS
+    | {
+        "-": FUNCTIONS["-"] | {(TruncatedQuotient,): lambda a: _pass_mark(FUNCTIONS["-"][int,](a))},
+        "double": FUNCTIONS["double"] | {(TruncatedQuotient,): lambda a: _pass_mark(float(a))},
+        "sum": {(list,): _sum},
+    }
+)

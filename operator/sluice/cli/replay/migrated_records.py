@@ -1,0 +1,111 @@
+"""Records before and after a migration, for ``replay plan``.
+
+The command reads them with the person's own User and migrates them here, so their contents never reach Kubernetes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import aclosing
+from dataclasses import asdict, replace
+from typing import Final
+
+from sluice.api.base import ClusterReference
+from sluice.api.objects import ReplayJob
+from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_estimate import MigratedRecord
+from sluice.api.replay_plan import PartitionRange, ReplayPlan, TopicPlan
+from sluice.browse.access import locate_topic
+from sluice.browse.reading import PartitionSpan, read_batches
+from sluice.browse.schemas import find_topic_schemas
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.cli.archive.terminal import print_note
+from sluice.cli.browse.connect import Connected, connect
+from sluice.cli.browse.options import AccessFlags
+from sluice.engine.replay.planning.estimate import build_trial_rules
+from sluice.plan.browse.user_choice import KafkaAction
+from sluice.plan.replay.planning.conversion import map_versions
+from sluice.plan.replay.planning.estimate import spread_samples
+from sluice.plan.replay.planning.frozen_plan import topic_plans
+from sluice.plan.replay.planning.plan_input import milliseconds_or_none
+from sluice.plan.replay.planning.target import destination_cluster
+from sluice.schema.schema import Schema, Schemas
+from sluice.schema.versions import list_earlier_states
+from sluice.worker.dry_run import DryRunBatch, DryRunInput, run_trial
+
+_BATCHES: Final = 8
+"""Batches that are read from all over each topic's range."""
+
+
+async def read_migrated_records(job: ReplayJob, plan: ReplayPlan, flags: AccessFlags) -> list[MigratedRecord]:
+    """A few records of each source topic, as the plan migrates them.
+
+    Raises:
+        typer.Exit: they can't be read; the cause has been printed.
+    """
+    found: list[MigratedRecord] = []
+    for spec, planned in zip(job.spec.parts, topic_plans(job.spec, plan), strict=True):
+        if not planned.offsets:
+            continue
+        access = replace(flags, cluster=_name_cluster(spec.cluster_ref, job), namespace=job.namespace)
+        async with connect(access, KafkaAction.READ, planned.source) as to:
+            if plan.archive is not None:
+                raise BrowseError("the records are in an archive, and this command reads them only from Kafka")
+            source = await _find_schema(to, job, spec.cluster_ref, planned.source, planned.source_schema_hash)
+            target = await _find_schema(to, job, destination_cluster(spec), planned.target, planned.target_schema_hash)
+            ranges = [one for one in plan.partitions if one.topic in (None, planned.source)]
+            batches = await _read_samples(to.session, plan, planned, ranges)
+            found += await asyncio.to_thread(_migrate, spec, source, target, batches)
+    return found
+
+
+def _name_cluster(reference: ClusterReference, job: ReplayJob) -> str:
+    return f"{reference.namespace or job.namespace}/{reference.name}"
+
+
+async def _find_schema(
+    to: Connected, job: ReplayJob, cluster: ClusterReference, topic: str, frozen: str | None
+) -> Schema:
+    """The schema of a topic as the plan has frozen it, or else as it is now."""
+    assert to.kube is not None  # noqa: S101 - a cluster was named
+    place = await locate_topic(to.kube, job.namespace, topic, _name_cluster(cluster, job))
+    found = await find_topic_schemas(to.kube, place)
+    if place.name != topic:
+        raise BrowseError(f"Topic {topic} stands for topic {place.name}, which hides the schema of topic {topic}")
+    if found.notes or found.value is None or place.body is None:
+        why = found.notes[0] if found.notes else "You may not read its Topic, or that has no schema"
+        raise BrowseError(f"the schema of topic {topic} isn't fully known here. {why}")
+    now = found.value
+    if place.body["spec"]["schema"].get("registry"):  # the hash then covers ids instead of texts
+        now = replace(now, registry="", key_versions=found.key.versions if found.key else ())
+    if (planned := next((state for state in list_earlier_states(now) if state.hash == frozen), None)) is None:
+        print_note(f"warning: the schema of topic {topic} differs from the plan's; these records use the present one")
+    return planned or now
+
+
+async def _read_samples(
+    session: KafkaSession, plan: ReplayPlan, planned: TopicPlan, ranges: list[PartitionRange]
+) -> tuple[DryRunBatch, ...]:
+    batches = []
+    for number, offset in spread_samples([one.end - one.start for one in ranges], _BATCHES):
+        one = ranges[number]
+        span = PartitionSpan(one.partition, one.start + offset, one.start + offset + 1)
+        times = milliseconds_or_none(one.from_time or plan.from_time), milliseconds_or_none(one.to_time or plan.to_time)
+        async with aclosing(read_batches(session, planned.source, [span], topic_id=planned.source_id)) as parts:
+            batches += [
+                DryRunBatch(planned.source, one.partition, bytes(batch.view), *times, 1, one.start, one.end)
+                async for part in parts
+                for batch in part.batches
+            ]
+    return tuple(dict.fromkeys(batches))
+
+
+def _migrate(
+    spec: ReplayJobSpec, source: Schema, target: Schema, batches: tuple[DryRunBatch, ...]
+) -> list[MigratedRecord]:
+    mappings = map_versions(spec, source, target, {}, shared_registry=True)  # keys aren't shown
+    rules = build_trial_rules(spec, Schemas(target, source, target, mappings=mappings))
+    result = run_trial(DryRunInput({spec.source.topic: rules}, batches, full=True))
+    if result.problem is not None and not result.migrated:
+        raise BrowseError(result.problem)
+    return [MigratedRecord.model_validate(asdict(one)) for one in result.migrated]

@@ -1,0 +1,34 @@
+"""Match the names of enums' values between two schemas, of any format."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Container, Iterable
+from functools import lru_cache
+
+from sluice.schema.tagged_values import EnumValue
+
+
+def match_name(names: Iterable[str], own: tuple[str, Container[str]], other: tuple[str, Container[str]]) -> str | None:
+    """The name that a value with these ``names`` has in another enum, or None. Each enum is its name and its values'.
+
+    Protobuf's style puts the enum's name in front of each value, so ``PAID`` and ``STATUS_PAID`` are the same name.
+    """
+    names = list(names)
+    if (same := next((name for name in names if name in other[1]), None)) is not None:
+        return same
+    bare = (name.removeprefix(_make_prefix(own[0])) for name in names)
+    forms = (form for name in bare for form in (name, _make_prefix(other[0]) + name))
+    return next((form for form in forms if form in other[1] and form not in own[1]), None)
+
+
+def find_name(value: EnumValue, enum: str, names: Container[str]) -> str | None:
+    """The one of an enum's ``names`` that stands for a value of another enum, or None."""
+    if value.name is not None and value.name in names:
+        return value.name
+    return match_name(value.names, (value.enum, value.numbers), (enum, names))
+
+
+@lru_cache(1024)
+def _make_prefix(enum: str) -> str:
+    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])", "_", enum.rpartition(".")[2]).upper() + "_"

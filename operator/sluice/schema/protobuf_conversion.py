@@ -1,0 +1,140 @@
+"""Protobuf's rules in a migration: fields go by their numbers, and the values of enums by their names."""
+
+from __future__ import annotations
+
+from typing import Any, cast
+
+from google.protobuf.message import DecodeError
+from google.protobuf.unknown_fields import UnknownFieldSet
+
+from sluice.schema.compiled import ChangeVerdict, MigrationChanges, MisfitError
+from sluice.schema.protobuf_comparison import MessageComparison
+from sluice.schema.protobuf_names import list_members
+from sluice.schema.protobuf_values import find_enum_number, is_map, list_enum_values
+from sluice.schema.tagged_values import ProtobufEnumValues
+
+_Edits = list[tuple[Any, Any]]
+"""Fields of the reader's message, each with its new numbers, or with the edits of the messages in it."""
+
+
+class MessageConversion(MessageComparison):
+    """A comparison in which an enum may have other numbers, and the renumbering of the writer's messages."""
+
+    def __init__(self, reader: Any, writer: Any, *, are_named: bool) -> None:
+        """``reader`` and ``writer`` are descriptors; ``are_named`` is as in `compare_values`."""
+        super().__init__()
+        self._converted: list[str] = []
+        self._renumbered: dict[tuple[Any, Any], list[tuple[Any, Any]]] = {}
+        """For a pair of messages, the pairs of their fields that are, or contain, enums with other numbers."""
+        self.compare_values(reader, writer, are_named=are_named)
+        self._add_outer_fields()
+
+    @property
+    def renumbers(self) -> bool:
+        """Whether payloads have to be written again."""
+        return bool(self._renumbered)
+
+    def _converts_enum(self, read: Any, written: Any, place: str) -> bool:
+        numbers, missing = {}, []
+        for number, value in list_enum_values(written.enum_type).items():
+            try:
+                numbers[number] = find_enum_number(read, value)
+            except MisfitError:
+                missing.append(str(value.name))
+        if not missing and all(old == new for old, new in numbers.items()):
+            return False
+        self._renumbered.setdefault((read.containing_type, written.containing_type), []).append((read, written))
+        self._converted.append(f"{place} keeps the name of its enum's value, not its number")
+        if missing:
+            listed = ", ".join(missing[:5]) + (", …" if missing[5:] else "")
+            self._add(ChangeVerdict.BREAKING, place, f"the reader's enum lacks {listed}")
+        return True
+
+    def _list_messages(self) -> list[tuple[Any, Any]]:
+        return [pair for pair in self.pairs if hasattr(pair[0], "fields")]
+
+    def _add_outer_fields(self) -> None:
+        outer: dict[tuple[Any, Any], list[tuple[Any, Any]]] = {}
+        for reader, writer in self._list_messages() if self._renumbered else ():
+            by_number = {field.number: field for field in list_members(reader)}
+            for written in list_members(writer):
+                if (read := by_number.get(written.number)) is not None:
+                    outer.setdefault((read.message_type, written.message_type), []).append((read, written))
+        todo = list(self._renumbered)
+        for inner in todo:  # which grows meanwhile
+            for read, written in outer.get(inner, ()):
+                pair = read.containing_type, written.containing_type
+                todo += [pair] * (pair not in self._renumbered)
+                self._renumbered.setdefault(pair, []).append((read, written))
+
+    def describe(self) -> MigrationChanges:
+        """The effects on the writer's values."""
+        dropped, defaulted = [], []
+        for reader, writer in self._list_messages():
+            read, written = ({field.number: field.name for field in list_members(of)} for of in (reader, writer))
+            gone = (name for number, name in written.items() if number not in read)
+            dropped += [f"{writer.name}.{name} (its bytes stay, as an unknown field)" for name in gone]
+            defaulted += [f"{reader.name}.{name}" for number, name in read.items() if number not in written]
+        differences = [one for one in self.differences if not one.reason.startswith("the reader ignores the field")]
+        return MigrationChanges(differences, dropped, defaulted, self._converted)
+
+    def renumber(self, message: Any, reader_class: Any) -> bytes:
+        """The reader's payload for a message of the writer, which is used up. Raises MisfitError."""
+        # The reader's parser would set aside the numbers that its enums lack, so it gets the message without them.
+        edits = self._take_enums(message, reader_class.DESCRIPTOR)
+        try:
+            converted = reader_class.FromString(message.SerializePartialToString())
+            _put_enums(converted, edits)
+        except DecodeError:
+            raise MisfitError(f"it isn't a {reader_class.DESCRIPTOR.full_name} in Protobuf's encoding") from None
+        except ValueError:
+            raise MisfitError("an enum has a number that neither schema lists") from None
+        return bytes(converted.SerializePartialToString(deterministic=True))
+
+    def _take_enums(self, message: Any, reader: Any) -> _Edits:
+        edits: _Edits = []
+        for read, written in self._renumbered.get((reader, message.DESCRIPTOR), ()):
+            own = message.Extensions[written] if written.is_extension else getattr(message, written.name)
+            if is_map(written) and not is_map(read):
+                raise MisfitError(f"the enums in {written.full_name} can't be renumbered, since it is no longer a map")
+            new, old = (of.message_type.fields_by_name["value"] if is_map(of) else of for of in (read, written))
+            if is_map(written):
+                values = dict(own)
+            else:
+                values = dict(enumerate(own if written.is_repeated else [own] * _has_value(message, written)))
+            if old.enum_type is None:
+                edits.append((read, {at: self._take_enums(one, new.message_type) for at, one in values.items()}))
+                continue
+            named: ProtobufEnumValues = list_enum_values(old.enum_type)
+            unknown = cast(Any, UnknownFieldSet(message)) if old.enum_type.is_closed else ()
+            if any(one.field_number == written.number for one in unknown):
+                raise MisfitError(f"{written.full_name} has a number that its enum doesn't list")
+            edits.append((read, {at: find_enum_number(new, named[number]) for at, number in values.items()}))
+            if written.is_extension:
+                message.ClearExtension(written)
+            else:
+                message.ClearField(written.name)
+        return edits
+
+
+def _has_value(message: Any, field: Any) -> bool:
+    """Whether a single field is set, or stands for a value while it is unset."""
+    if not field.has_presence or (field.has_default_value and not field.containing_oneof):
+        return True
+    return bool(message.HasExtension(field) if field.is_extension else message.HasField(field.name))
+
+
+def _put_enums(message: Any, edits: _Edits) -> None:
+    for field, values in edits:
+        own = message.Extensions[field] if field.is_extension else getattr(message, field.name)
+        for at, value in values.items():
+            if isinstance(value, list):
+                _put_enums(own[at] if field.is_repeated else own, value)
+            elif is_map(field):
+                own[at] = value
+            elif field.is_repeated:
+                own.append(value)
+            elif field.is_extension:
+                message.Extensions[field] = value
+            else:
+                setattr(message, field.name, value)

@@ -1,0 +1,83 @@
+"""A few records of a dry run before and after their migration, decoded."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from sluice.plan.browse.decoding import decode_part
+from sluice.schema.framing import VALUE_HEADER
+from sluice.schema.versions import VersionFinder
+
+if TYPE_CHECKING:
+    from sluice.kafka.records.codec import Mask
+    from sluice.kafka.records.columns import RecordColumns
+    from sluice.worker.selection.record_rules import RecordRules
+
+MOST_MIGRATED: Final = 6
+
+
+@dataclass(frozen=True)
+class MigrationSample:
+    """A value as JSON, and either what the migration makes of it or the ``reason`` that it is invalid."""
+
+    topic: str
+    partition: int
+    offset: int
+    version: int | None
+    before: str
+    after: str | None = None
+    reason: str | None = None
+
+
+def sample_migration(
+    rules: RecordRules, columns: RecordColumns, taken: Mask, topic: str, partition: int
+) -> Iterator[MigrationSample]:
+    """Two valid records and an invalid one of each version among the ``taken``; none unless the rules migrate."""
+    from sluice.kafka.records.columns import TooMuchError
+    from sluice.worker.selection.conversion import compile_converter, migrates
+    from sluice.worker.selection.value_versions import compile_versions
+
+    if not migrates(rules) or rules.read_by is None or rules.read_there is None:
+        return
+    converter = compile_converter(rules.read_by, rules.read_there, rules.mappings)
+    try:
+        written, wrong = converter.convert(columns, taken, partition)
+    except TooMuchError:  # the dry run reports that as its problem
+        return
+    versions, target, reasons = compile_versions(rules.read_by), VersionFinder(rules.read_there), dict(wrong)
+    target.reads_headers = target.framed  # an id stays in its header, whatever the target's Topic lists
+    for group in versions.group(columns, taken):
+        rows = group.rows.tolist()
+        for row in [row for row in rows if row not in reasons][:2] + [row for row in rows if row in reasons][:1]:
+            in_header = group.header is not None
+            version, before = _decode(columns, row, versions.finder, in_header)
+            place = topic, partition, int(columns.offsets[row]), version
+            if row in reasons:
+                yield MigrationSample(*place, before, reason=reasons[row][0])
+            else:
+                yield MigrationSample(*place, before, _decode(written, row, target, in_header)[1])
+
+
+def _decode(columns: RecordColumns, row: int, finder: VersionFinder, in_header: bool) -> tuple[int | None, str]:
+    from sluice.kafka.records.headers import read_headers
+
+    data = columns.data
+    headers = read_headers(data, int(columns.headers_at[row]), int(columns.ends[row]), int(columns.counts[row]))
+    frames = [data[one.begin : one.end] for one in headers if in_header and one.name == VALUE_HEADER.encode()]
+    value = data[int(columns.values[row]) : int(columns.count_at[row])]
+    part = decode_part(value, finder, frames[-1] if frames else None, guess_json=True)
+    return part.schema_version, part.as_json("value", as_text=True)["value"]
+
+
+def choose_samples(samples: Sequence[MigrationSample]) -> tuple[MigrationSample, ...]:
+    """At most `MOST_MIGRATED`, of as many versions and reasons as possible, in the order of their offsets."""
+    seen = Counter[tuple[str, int | None, str | None]]()
+    ranked = []
+    for sample in dict.fromkeys(samples):
+        seen[kind := (sample.topic, sample.version, sample.reason)] += 1
+        ranked += [(seen[kind], sample)] if seen[kind] == 1 or sample.reason is None else []
+    chosen = (sample for _, sample in sorted(ranked, key=lambda pair: pair[0])[:MOST_MIGRATED])
+    return tuple(sorted(chosen, key=lambda sample: (sample.topic, sample.partition, sample.offset)))
