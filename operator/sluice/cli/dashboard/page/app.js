@@ -33,8 +33,10 @@ function choosers(scope) {
   return [
     chooser("Namespace", known.namespaces
       ? select(options(known.namespaces, scope.namespace), scope.namespace, (namespace) => move({ namespace }))
-      : h("input", { key: scope.namespace, placeholder: scope.namespace,
-        onchange: (event) => move({ namespace: event.target.value.trim() }) })),
+      : h("input", { placeholder: scope.namespace, onchange: ({ target }) => {
+        move({ namespace: target.value.trim() });
+        target.value = "";
+      } })),
     reads && chooser("Cluster",
       select(options(known.clusters, scope.cluster), scope.cluster, (cluster) => move({ cluster }))),
     reads && chooser("User",
@@ -66,7 +68,7 @@ function render() {
       h("nav", SECTIONS.map(([path, title]) =>
         h("a", { href: address([path]), "aria-current": path === section && "page" },
           title, path === "replays" && waiting > 0 && pill("warn", `${waiting} to approve`)))),
-      known && namespace && choosers(scope), themeButton()),
+      known && choosers({ ...scope, namespace: namespace ?? known.namespace }), themeButton()),
     h("main.stack", { key: String(route.path) }, answer.data ? view(scope) : loaded(answer)),
   ];
 }

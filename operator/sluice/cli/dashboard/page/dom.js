@@ -1,29 +1,41 @@
 // Views describe elements with h(), and patch() changes only what differs. So focus, scroll and selected text survive
 // each refresh. Strings always become text nodes: nothing here can turn a record into HTML.
+//
+// An element is recognised by its `key`, or else by its place among the arguments of h(). A child that is left out
+// (false, null) keeps its place, and a list has one place, so nothing that comes or goes displaces a field.
 
-const flatten = (children) => children.flat(Infinity).filter((child) => child || child === 0);
+const isShown = (child) => child || child === 0;
+
+/** The children that are shown, each with its identity. */
+const identify = (children, path = "") => children.flatMap((child, index) => {
+  if (Array.isArray(child)) return identify(child, `${path}${index}.`);
+  if (!isShown(child)) return [];
+  return { child, id: `${child.kind} ${child.props?.key == null ? path + index : `key ${child.props.key}`}` };
+});
 
 /** An element, such as h("a.button.primary", { href }, "Open"). The attributes are optional. */
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split(".");
   const props = children[0]?.constructor === Object && !children[0].tag ? { ...children.shift() } : {};
-  props.class = flatten([classes, props.class]).join(" ") || null;
-  return { tag: tag || "div", props, children: flatten(children), id: `${tag}.${classes[0]}.${props.key}` };
+  props.class = [classes, props.class].flat(Infinity).filter(Boolean).join(" ") || null;
+  return { tag: tag || "div", props, children, kind: `${tag}.${classes[0]}` };
 }
 
 export function patch(parent, children) {
-  const unused = new Map();
+  const wanted = identify(children), unused = new Map();
   for (const node of parent.childNodes) {
-    const id = node.described?.id;
-    unused.set(id, unused.get(id) ?? []).get(id).push(node);
+    if (!unused.has(node.identity)) unused.set(node.identity, []);
+    unused.get(node.identity).push(node);
   }
-  const nodes = children.map((child) => unused.get(child.id)?.shift() ?? create(child));
+  const nodes = wanted.map(({ child, id }) =>
+    unused.get(id)?.shift() ?? Object.assign(create(child), { identity: id }));
   for (const left of unused.values()) left.forEach((node) => node.remove());
   let next = parent.firstChild;
   nodes.forEach((node, index) => {
-    if (node === next) next = node.nextSibling;
+    // A node that is moved loses the focus, so the others move around the one that has it.
+    if (node === next || node.contains(document.activeElement)) next = node.nextSibling;
     else parent.insertBefore(node, next);
-    update(node, children[index]);
+    update(node, wanted[index].child);
   });
 }
 

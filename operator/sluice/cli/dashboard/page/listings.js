@@ -31,7 +31,7 @@ function listingView(scope, title, noun, tableOf, ifEmpty) {
     const nothing = all.length ? empty("Nothing matches", "A row has to contain each word of the filter.")
       : empty(`No ${noun} in sight`, ifEmpty);
     const listing = card(`In ${scope.cluster}`, [tools, internal], rows.length ? tableOf(rows) : nothing);
-    return data.complete ? [listing, remarks(data)] : [remarks(data), listing];
+    return [!data.complete && remarks(data), listing, data.complete && remarks(data)];
   })];
 }
 

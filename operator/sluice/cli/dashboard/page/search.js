@@ -2,8 +2,8 @@
 
 import { h } from "./dom.js";
 import { recordDetail, recordTable } from "./records.js";
-import { changing, live, remember, route, setQuery, stream } from "./state.js";
-import { card, checkbox, count, empty, field, input, loaded, meter, note, notes, select } from "./widgets.js";
+import { changing, formInAddress, live, remember, stream } from "./state.js";
+import { button, card, checkbox, count, empty, field, input, loaded, meter, note, notes, select } from "./widgets.js";
 
 const FIELDS = ["from", "to", "key", "keyMatch", "header", "text", "where", "readToEnd"];
 const KEY_MATCHES = [["", "Key is"], ["prefix", "Key begins with"], ["regex", "Key matches (RE2)"]];
@@ -11,10 +11,8 @@ const searchState = () => remember("search", { round: 0 }); // each press of Sea
 
 /** The fields that the address sets, and their search, if there is one. */
 export function searchInAddress(place) {
-  const asked = Object.fromEntries(FIELDS.map((name) => [name, route.query[name] ?? ""])), state = searchState();
-  if (state.asked !== JSON.stringify(asked)) {
-    Object.assign(state, { asked: JSON.stringify(asked), draft: { ...asked }, open: null });
-  }
+  const { asked } = formInAddress(FIELDS), state = searchState();
+  if (state.asked !== JSON.stringify(asked)) Object.assign(state, { asked: JSON.stringify(asked), open: null });
   asked.readToEnd = Boolean(asked.readToEnd);
   const wanted = state.round || FIELDS.some((name) => name !== "keyMatch" && asked[name]);
   return { asked, search: wanted ? stream(`search?round=${state.round}`, { ...place, ...asked }) : null };
@@ -33,10 +31,10 @@ export function recordsCard(place, search) {
 
 /** A field counts as soon as it is left, so a replay never has another selection than the form shows. */
 function searchForm(state, search) {
-  const { draft } = state, apply = (change) => setQuery({ ...draft, ...change }), onchange = () => apply();
+  const { draft, apply } = formInAddress(FIELDS), onchange = () => apply();
   const text = (label, name, placeholder, wide) => field(label, draft, name, { placeholder, wide, onchange });
   const onsubmit = changing((event) => (event.preventDefault(), state.round++, apply()));
-  const clear = () => ((state.round = 0), setQuery(Object.fromEntries(FIELDS.map((name) => [name, null]))));
+  const clear = () => ((state.round = 0), apply(Object.fromEntries(FIELDS.map((name) => [name, ""]))));
   return h("form.padded.stack.tight", { onsubmit },
     h(".fields",
       text("From", "from", "Earliest, 6h, or a time", true),
@@ -48,8 +46,8 @@ function searchForm(state, search) {
     h(".fields",
       text("Value contains", "text", "text"),
       text("Expression (CEL)", "where", "value.amount > 100", true),
-      checkbox("Read to end", Boolean(draft.readToEnd), (readToEnd) => apply({ readToEnd })),
-      h("button", { type: "button", onclick: clear, disabled: !search }, "Clear"),
+      checkbox("Read to end", Boolean(draft.readToEnd), (checked) => apply({ readToEnd: checked ? "true" : "" })),
+      button("Clear", clear, { off: !search }),
       h("button", "Search")));
 }
 

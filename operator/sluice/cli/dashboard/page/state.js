@@ -53,6 +53,18 @@ export function setQuery(values, step = false) {
 /** An object that a view may change, and keeps until the person leaves the view. */
 export const remember = (name, initial) => local.get(name) ?? local.set(name, initial).get(name);
 
+/**
+ * The values of a form whose fields are kept in the address: as they are `asked` there, and the `draft` that is typed.
+ * `apply` puts the draft into the address. A field follows the address only if something else has changed it there.
+ */
+export function formInAddress(names) {
+  const { draft, applied } = remember("form in address", { draft: {}, applied: {} });
+  const asked = Object.fromEntries(names.map((name) => [name, route.query[name] ?? ""]));
+  for (const name of names) if (applied[name] !== asked[name]) draft[name] = applied[name] = asked[name];
+  const apply = (change) => setQuery(Object.assign(applied, Object.assign(draft, change)));
+  return { asked, draft, apply };
+}
+
 /** Draw at the next frame. Requests that no view asks for any more are ended. */
 export function redraw() {
   frame ??= requestAnimationFrame(() => {

@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { remarks } from "./listings.js";
 import { changing, live, remember, route, setQuery } from "./state.js";
-import { card, clock, counted, duration, empty, iso, loaded } from "./widgets.js";
+import { button, card, clock, counted, duration, empty, iso, loaded } from "./widgets.js";
 
 const DAY = 86_400_000;
 const LANES = {
@@ -41,8 +41,8 @@ export function timelineCard(place, searched) {
       `${counted(data.offsets, "offset")} · ${duration(data.bucketMs / 1000)} a bar · UTC · as ${data.readAs}`),
     h(".row.end",
       h(".presets", preset("Last hour", DAY / 24), preset("24 h", DAY), preset("7 d", 7 * DAY), preset("All")),
-      h("button", { onclick: zoom.out, disabled: !data?.start }, "Zoom out"),
-      h("button", { onclick: zoom.in, disabled: !range }, "Zoom to selection")),
+      button("Zoom out", zoom.out, { off: !data?.start }),
+      button("Zoom to selection", zoom.in, { off: !range })),
   ];
   return card("Timeline", tools, loaded({ ...answer, data }, () => h("div", { class: !answer.data && "stale" },
     data.buckets.length

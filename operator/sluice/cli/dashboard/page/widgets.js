@@ -37,7 +37,7 @@ export const note = (tone, ...text) => h(`p.note.${tone}`, { role: tone === "bad
 export const notes = (texts = []) => texts.map((text) => note("plain", text));
 export const empty = (title, ...text) => h(".empty", h("h2", title), h("p", text));
 export const card = (title, tools, ...body) =>
-  h("section.card", { key: title, "aria-label": title }, h("header.row", h("h2", title), tools), body);
+  h("section.card", { "aria-label": title }, h("header.row", h("h2", title), tools), body);
 export const facts = (pairs) =>
   h("dl.facts", Object.entries(pairs).map(([name, value]) => value != null && h("div", h("dt", name), h("dd", value))));
 export const meter = (percent, tone, label) =>
@@ -45,6 +45,11 @@ export const meter = (percent, tone, label) =>
     h("div", { style: `width: ${percent}%` }));
 export const readiness = (ready, reason) =>
   pill(ready ? "good" : ready === false ? "bad" : "plain", reason ?? "Waiting");
+
+/** A button that keeps the focus while it is `off`, which one with the attribute `disabled` would lose. */
+export const button = (label, onclick, { off, ...more } = {}) =>
+  h("button", { type: "button", onclick: off ? null : changing(onclick), "aria-disabled": off ? "true" : null, ...more },
+    label);
 
 /** An input for `values[name]`. */
 export const input = (values, name, more) => h("input", {

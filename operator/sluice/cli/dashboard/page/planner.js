@@ -1,0 +1,51 @@
+// The steps from a form to a running ReplayJob: its manifest, the operator's plan of a dry run, and its start.
+
+import { h } from "./dom.js";
+import { planLines, replayAddress } from "./replays.js";
+import { changing, remember, send } from "./state.js";
+import { button, copyButton, note, notes, visibleLines } from "./widgets.js";
+
+/** A name for a ReplayJob, from `stem` and the present time. */
+export function suggestName(stem) {
+  const time = new Date().toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
+  return `${stem.slice(0, 40)}-${time}`.toLowerCase().match(/[a-z0-9]+/g).join("-");
+}
+
+/**
+ * The state of planning `request`, which the server takes at `path`. After any change the plan has to be made again.
+ * A submitted form is planned when it is drawn next, so with all that was typed, and not before it is `ready`.
+ */
+export function planner(path, request, ready = true) {
+  const state = remember("planner", {});
+  if (state.request !== JSON.stringify(request)) {
+    Object.assign(state, { request: JSON.stringify(request), manifest: {}, plan: {}, start: {}, agreed: false });
+  }
+  if (state.submitted && ready) {
+    const [manifest, plan] = [{}, {}];
+    Object.assign(state, { submitted: false, manifest, plan, start: {}, agreed: false });
+    send(manifest, `${path}manifest`, request)
+      .then(() => manifest.data && send(plan, `${path}plan`, { ...request, ...manifest.data }));
+  }
+  state.onsubmit = changing((event) => (event.preventDefault(), (state.submitted = !state.plan.busy)));
+  state.begin = async () => {
+    const { start, manifest } = state;
+    await send(start, `${path}start`, { ...request, ...manifest.data });
+    if (start.data) location.hash = replayAddress(start.data);
+  };
+  return state;
+}
+
+/** The outcome of a planner. `figures` draws its plan, `caveat` stands above the buttons, and `off` holds the start. */
+export const plannerOutcome = ({ submitted, manifest, plan, start, begin }, label, { figures, caveat, off }) => [
+  (submitted || manifest.busy || plan.busy) &&
+    h("p.loading.soft", { role: "status" }, "The operator is planning a dry run…"),
+  [manifest, plan, start].map(({ error }) => error && note("bad", error.message)),
+  plan.data && [figures(plan.data), planLines(plan.data, true), notes(plan.data.notes)],
+  manifest.data && [
+    caveat,
+    h(".row",
+      plan.data && button(label, begin, { class: "primary", off: off || start.busy }),
+      copyButton("Copy manifest", manifest.data.manifest)),
+    h("pre.manifest", { tabindex: 0, role: "region", "aria-label": "Manifest" }, visibleLines(manifest.data.manifest)),
+  ],
+];
