@@ -96,7 +96,7 @@ def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(
         expect(page.get_by_label("To", exact=True)).to_have_value("2013-03-02T06:00:00Z")
         page.get_by_label("Header").fill("carrier=UA")
         page.keyboard.press("Enter")
-        expect(card(page, "Records").get_by_role("status")).to_contain_text(re.compile(r"found 144 records.*100%"))
+        expect(card(page, "Records").get_by_role("status")).to_contain_text(re.compile(r"Found 144 records.*100%"))
         expect(card(page, "Records")).to_contain_text(f"as User {space.namespace}/")
         button(page, "2013-03-02 02:00:00.000").click()
         expect(card(page, "Record")).to_contain_text('"flight": 360')
@@ -169,7 +169,7 @@ def test_records_stay_text_and_the_keyboard_selects_a_range(
         plot = page.get_by_role("slider")
         for key in ("Home", "Shift+PageDown"):
             plot.press(key)
-        expect(card(page, "Records").get_by_role("status")).to_contain_text("found 1 record;")
+        expect(card(page, "Records").get_by_role("status")).to_contain_text("Found 1 record;")
         whole = card(page, "Timeline").locator("header").inner_text()
         plot.press("+")
         expect(card(page, "Timeline").locator("header")).to_contain_text("1 offset ")
@@ -179,7 +179,7 @@ def test_records_stay_text_and_the_keyboard_selects_a_range(
         plot.press("Escape")
         page.get_by_label("Expression").fill("value.id >")
         page.keyboard.press("Enter")
-        expect(page.get_by_role("alert")).to_contain_text("the expression isn't a valid CEL expression")
+        expect(page.get_by_role("alert")).to_contain_text("The expression isn't a valid CEL expression")
         page.get_by_label("Expression").fill("value.id > 1")
         page.keyboard.press("Enter")
         expect(card(page, "Records")).to_contain_text("can't be evaluated for 3 records")
@@ -226,7 +226,8 @@ def test_an_approver_approves_the_plan_on_the_screen_and_reads_no_record(
         expect(card(page, "Plan")).to_contain_text("The plan has changed")
         expect(page.get_by_role("button", name="Approve")).to_have_count(0)
         button(page, "I have read the new plan").click()
-        expect(card(page, "Plan")).to_contain_text("at most 60 records")
+        expect(card(page, "Plan")).to_contain_text("At most 60 records")
+        expect(page.get_by_label("Selection")).to_contain_text("from Earliest to Latest")
         page.get_by_text("All fields of the plan").click()
         expect(card(page, "Plan").get_by_text("sourceTopicId")).to_be_visible()
         photograph(page, "approval")
@@ -234,9 +235,10 @@ def test_an_approver_approves_the_plan_on_the_screen_and_reads_no_record(
         approval = completed(space, "night")["status"]["approval"]
         assert (approval["planHash"], [one["user"] for one in approval["approvers"]]) == (second, ["bob"])
 
-        page.get_by_label("Namespace").fill("kube-system")
+        page.get_by_label("Namespace").press_sequentially("kube-system")
         page.keyboard.press("Enter")
         expect(page.get_by_role("alert")).to_contain_text("You may not see this")
+        expect(page.get_by_label("Namespace")).to_be_focused()
         photograph(page, "forbidden")
     assert len(solo.read(target)) == 60
 
@@ -318,7 +320,7 @@ def test_ten_thousand_topics_stay_live_and_in_place_and_an_outage_is_marked(
         expect(focused).to_be_focused()
         expect(focused).to_be_in_viewport()
         kafka_has.clear()
-        expect(page.get_by_role("alert")).to_contain_text(re.compile("Not live.*the brokers don't answer"))
+        expect(page.get_by_role("alert")).to_contain_text(re.compile("Not live.*The brokers don't answer"))
         expect(focused).to_be_focused()
         photograph(page, "stale")
         kafka_has["offsets"] = 1
@@ -347,8 +349,8 @@ def test_an_archive_shows_its_restore_point_and_a_failed_verification(browser: B
     body = {"kind": "Archive", "metadata": {"namespace": "shop", "name": "vault"}, "spec": spec, "status": status}
     archives = [summarise_archive(body, datetime.now(UTC))]
     with run_dashboard(space) as address, open_page(browser, address) as page:
-        overview = {"clusters": [], "archives": archives, "troubled": [], "notes": []}
+        overview = {"clusters": [], "archives": archives, "elsewhere": [], "troubled": [], "notes": []}
         page.route("**/api/overview?*", lambda route: route.fulfill(json=overview))
         expect(card(page, "Archive shop/vault")).to_contain_text(re.compile("d ago.*12.*30d.*s3://vault/demo"))
-        expect(page.get_by_role("alert")).to_have_text("it has 1 problem")
+        expect(page.get_by_role("alert")).to_have_text("It has 1 problem.")
         photograph(page, "archive")

@@ -1,7 +1,7 @@
 """``python -m sluice.api.generate [--check]``: writes what is made from the models, or says what is out of date.
 
-Made are ``crds/``, the Helm chart's copy of them, its dashboards, and ``docs/reference/``, the page of the metrics
-included.
+Made are ``crds/``, the Helm chart's copy of them, its dashboards, ``docs/reference/`` with the page of the metrics,
+and the copy of the runbooks and troubleshooting guides that ``kubectl sluice dashboard`` shows.
 """
 
 from __future__ import annotations
@@ -26,6 +26,8 @@ _REFERENCE: Final = ("sluice.api.reference", "sluice.observability.reference")
 command, which knows all that is generated, is no part of what they are used for."""
 _DASHBOARDS: Final = "sluice.observability.dashboards"
 """The module whose ``files()`` are the chart's dashboards; by name, likewise."""
+_MANUAL: Final = "sluice.cli.dashboard.manual"
+"""The module whose ``files()`` are the dashboard's copy of the runbooks and troubleshooting guides."""
 _NO_KINDS: Final = "\nBesides: the operator's [metrics](metrics.md).\n"
 
 
@@ -41,7 +43,7 @@ def generated_files() -> Mapping[Path, str]:
         pages: dict[str, str] = import_module(module).pages()
         files |= {folder / name: text for name, text in pages.items()}
     files[folder / "README.md"] += _NO_KINDS
-    files |= import_module(_DASHBOARDS).files()
+    files |= import_module(_DASHBOARDS).files() | import_module(_MANUAL).files()
     return files
 
 

@@ -6,16 +6,20 @@ import asyncio
 import json
 import re
 import socket
+from collections import Counter
 from contextlib import asynccontextmanager, nullcontext
 from copy import deepcopy
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
 
 import aiohttp
 import pytest
 import yaml
 
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
+from sluice.api.reasons import Reason
+from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_target import Target
 from sluice.browse import search_context
 from sluice.browse.search import SearchProgress, SearchStep
@@ -25,10 +29,14 @@ from sluice.cli.dashboard import kafka_routes, replay_routes
 from sluice.cli.dashboard.answers import encode_answer
 from sluice.cli.dashboard.forms import CopyForm, build_manifest
 from sluice.cli.dashboard.guards import TOKEN_HEADER
+from sluice.cli.dashboard.manual import RUNBOOKS, find_advice, find_runbook, read_manual
+from sluice.cli.dashboard.match_times import MatchTimes
 from sluice.cli.dashboard.object_routes import ObjectRoutes, summarise_archive
+from sluice.cli.dashboard.selection_summary import summarise_selection
 from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
-from sluice.kafka.errors import KafkaError
+from sluice.cli.dashboard.trouble_routes import TroubleRoutes
+from sluice.kafka.errors import KafkaError, error_from_code
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
@@ -39,6 +47,7 @@ from sluice.plan.replay.reports import _TRY_AGAIN
 
 PAGE = Path(dashboard.__file__).parent / "page"
 COPY = {"namespace": "shop", "cluster": "shop/demo", "topic": "orders", "target": "again", "name": "night"}
+REWIND = {"namespace": "shop", "cluster": "shop/demo", "group": "billing", "name": "back", "to": "6h"}
 PLAN = {"hash": "abc", "plannedAt": "2026-01-01T00:00:00Z", "offsets": 0, "partitions": []}
 PLAN |= {"sourceTopicId": "s", "targetTopicId": "t"}
 
@@ -48,6 +57,7 @@ class Objects:
 
     def __init__(self):
         self.bodies, self.created, self.status, self.forbidden = {}, [], {}, set()
+        self.events = []
 
     async def create(self, body, *, dry_run=False):
         body = deepcopy(body) | {"status": self.status}
@@ -71,6 +81,11 @@ class Objects:
 
     async def delete(self, _version, _kind, _namespace, name):
         self.bodies.pop(name, None)
+
+    async def listing(self, _version, kind, _namespace, fields):
+        self._check(kind)
+        uid = fields["involvedObject.uid"]
+        return SimpleNamespace(bodies=[one for one in self.events if one["involvedObject"]["uid"] == uid])
 
     def _check(self, what):
         if what in self.forbidden:
@@ -134,6 +149,7 @@ async def test_another_host_or_origin_is_refused_even_with_the_token(ask, object
 
 async def test_every_route_has_all_guards(ask):
     parts = (ObjectRoutes(None, "shop"), replay_routes.ReplayRoutes(None), kafka_routes.KafkaRoutes(None, None))
+    parts += (TroubleRoutes(None),)
     for route in (route for part in parts for route in part.routes()):
         body, wrong = (
             COPY if route.method == "POST" else None,
@@ -148,6 +164,8 @@ async def test_every_route_has_all_guards(ask):
         "replay?namespace=shop&name=../secrets",
         "replay?namespace=..&name=night",
         "overview?namespace=shop/secrets",
+        "object?namespace=shop&kind=Secret&name=reader",
+        "object?namespace=shop&kind=Topic&name=../secrets",
         "topics?namespace=shop&cluster=shop/..",
         "topics?namespace=shop&cluster=demo&user=a/secrets/b",
         "timeline?namespace=shop&cluster=demo&topic=orders&buckets=0",
@@ -238,7 +256,7 @@ async def test_a_mistake_in_a_form_is_named(ask, wrong, said):
 async def test_a_plan_comes_from_a_dry_run_of_the_whole_spec_which_is_deleted(ask, objects):
     objects.status = {"phase": "Planned", "plan": PLAN | {"warnings": ["it repeats"]}}
     plan = json.loads((await ask("/api/plan", COPY | {"key": "k"}))[1])
-    assert (plan["planHash"], plan["lines"][-1]) == ("abc", "warning: it repeats")
+    assert (plan["planHash"], plan["warnings"]) == ("abc", ["it repeats"])
     assert [(body["spec"]["dryRun"], body["spec"]["select"]) for body in objects.created] == [
         (True, {"key": {"exact": ["k"]}})
     ]
@@ -448,3 +466,139 @@ def test_a_time_that_is_copied_from_the_list_of_records_is_in_utc():
     assert manifest["spec"]["source"]["range"]["from"] == {"time": "2013-03-02T13:23:00Z"}
     with pytest.raises(BrowseError, match="time zone"):
         build_manifest(CopyForm.model_validate({**fields, "from": "2013-03-02 13:23"}))
+
+
+async def test_a_rewind_to_an_age_starts_at_the_time_that_its_manifest_shows(ask, objects):
+    form = REWIND | {"topic": "orders", "now": "2026-01-01T08:00:00Z"}
+    shown = json.loads((await ask("/api/rewind/manifest", form))[1])
+    assert (await ask("/api/rewind/start", REWIND | {"topic": "orders"} | shown))[0] == 200
+    rewind = {"group": "billing", "to": {"time": "2026-01-01T02:00:00Z"}, "topics": [{"topic": "orders"}]}
+    rewind |= {"onlyBack": True, "waitForInactiveSeconds": 600}
+    assert [body["spec"]["rewind"] for body in objects.created] == [rewind]
+    for changed in ({"onlyBack": False}, {"group": "other"}, {"topic": ""}):
+        assert "press Plan again" in (await ask("/api/rewind/start", form | shown | changed))[1]
+    assert len(objects.created) == 1
+
+
+@pytest.mark.parametrize(
+    ("wrong", "said"),
+    [
+        ({"to": "1767225600"}, "write offset:1767225600, or 2026-01-01T00:00:00Z"),
+        ({"to": "yesterday"}, "To yesterday is neither"),
+        ({"to": " "}, "set To to the new position"),
+        ({"name": "Back"}, "such as back"),
+    ],
+)
+async def test_a_mistake_in_a_rewind_is_named(ask, wrong, said):
+    status, text, _ = await ask("/api/rewind/manifest", REWIND | wrong)
+    assert (status, said in text) == (422, True), text
+
+
+def test_the_summary_for_an_approver_has_every_condition_and_change():
+    spec = {"clusterRef": {"name": "demo"}, "source": {"topic": "a"}, "target": {"topic": "b"}}
+    assert summarise_selection(ReplayJobSpec.model_validate(spec)) == [
+        ("Range", "from Earliest to Latest"),
+        ("Records", "all in the range"),
+    ]
+    overrides = [{"partition": 2, "to": {"offset": 0}}]
+    spec["source"]["range"] = {"from": {"ago": "6h"}, "partitions": [0, 2], "overrides": overrides}
+    spec["target"] |= {"schema": "Migrate", "migrations": [{"fromVersion": 1, "cel": "{'id': value.id}"}]}
+    spec |= {"excludeReplayed": True, "headers": {"drop": ["trace"]}}
+    spec["select"] = {
+        "key": {"exact": ["a", 'b" or "c']},
+        "headers": [{"name": "app", "regex": "^x"}, {"name": "retry", "absent": True}, {"name": "id"}],
+        "value": {"cel": "value.amount > 0", "onError": "Include"},
+        "latestPerKey": True,
+    }
+    assert summarise_selection(ReplayJobSpec.model_validate(spec)) == [
+        ("Range", "from 6h before the plan to Latest, partitions 0, 2"),
+        ("Range in partition 2", "from 6h before the plan to offset 0"),
+        ("Key", r'is "a" or "b\" or \"c"'),
+        ("Header app", 'matches "^x"'),
+        ("Header retry", "is absent"),
+        ("Header id", "is present"),
+        ("Expression", "value.amount > 0"),
+        ("If it can't be evaluated", "the record is taken"),
+        ("Of each key", "only the last selected record"),
+        ("Left out", "records that a replay has written"),
+        ("Migration of version 1", "{'id': value.id}"),
+        ("Headers dropped", "trace"),
+    ]
+
+
+async def test_a_replays_page_has_the_records_without_a_result_by_cause(ask, objects):
+    problems = [
+        {"cause": "NotJSON", "records": 6, "partition": 1, "offset": 17, "reason": "it isn't JSON"},
+        {"cause": "DifferentTypes", "records": 1, "partition": 0, "offset": 3, "reason": "string with int"},
+    ]
+    progress = {"offsetsDone": 9, "percent": 100, "records": 2, "bytes": 1, "recordsPerSecond": 0}
+    objects.status = {"phase": "Completed", "plan": PLAN, "progress": progress | {"expressionProblems": problems}}
+    await start(ask, COPY | {"where": "value.id == 5"})
+    shown = json.loads((await ask("/api/replay?namespace=shop&name=night"))[1])["problems"]
+    assert [(one["text"], one["example"]) for one in shown] == [
+        ("6 aren't JSON (NotJSON)", "offset 17 of partition 1: it isn't JSON"),
+        ("in 1 record, it compares values of different types", "offset 3 of partition 0: string with int"),
+    ]
+
+
+@pytest.mark.parametrize("step_ms", [7, 1000, 61_000, 3_600_001, 86_400_000, 10**13])
+def test_the_times_of_any_number_of_matches_fit_into_few_cells_and_none_is_lost(step_ms):
+    stamps, times = [1_700_000_000_000 + number * step_ms for number in range(12_000)], MatchTimes()
+    for first in range(0, len(stamps), 4000):
+        times.add([RawRecord(0, 0, stamp, None, None) for stamp in (None, *stamps[first : first + 4000])])
+    found = times.report(is_last=True)["matchTimes"]
+    width, last = found["cellMs"], timedelta(days=365_000) // timedelta(milliseconds=1)
+    assert len(found["cells"]) <= 5000
+    assert dict(found["cells"]) == Counter(min(stamp, last) // width * width for stamp in stamps)
+
+
+def test_notes_have_no_error_codes_of_kafka_but_keep_the_names_of_users():
+    notes = [error_from_code(code, "topic orders").message for code in (29, 6)] + ["no value is (ORDER_SHIPPED)"]
+    denied, moving, own = json.loads(encode_answer({"notes": notes}))["notes"]
+    assert denied.endswith("grant them with an ACL.")
+    assert re.fullmatch(r'topic orders: Kafka answered "not leader [a-z ]+"\.', moving)
+    assert own == notes[2]
+
+
+async def test_the_overview_has_only_what_the_namespace_has_or_uses(ask, objects):
+    objects.status = {"conditions": [{"type": "Ready", "status": "False", "reason": "KafkaUnreachable"}]}
+    for name in ("demo", "other"):
+        head = {"kind": "MessagingCluster", "metadata": {"namespace": "kafka", "name": name}}
+        await objects.create(head | {"spec": {"external": {"bootstrapServers": ["a:1"]}}})
+        spec = {"clusterRef": {"name": name}, "storage": {"url": f"s3://vault/{name}"}}
+        await objects.create(
+            {"kind": "Archive", "metadata": {"namespace": "kafka", "name": f"{name}-s3"}, "spec": spec}
+        )
+    objects.status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "False", "reason": "Running"}]}
+    await start(ask, COPY | {"cluster": "kafka/demo"})
+    overview = json.loads((await ask("/api/overview?namespace=shop"))[1])
+    assert sorted(one["name"] for one in overview["troubled"]) == ["demo", "demo-s3"]
+    assert [one["object"]["name"] for one in overview["clusters"] + overview["archives"]] == ["demo", "demo-s3"]
+    assert [one["name"] for one in overview["elsewhere"]] == ["other"]
+
+
+async def test_a_failed_replay_has_its_newest_events_and_its_runbook_or_says_why_not(ask, objects):
+    failed = {"type": "Ready", "status": "False", "reason": "WorkerFailed", "message": "it broke"}
+    objects.status = {"phase": "Failed", "conditions": [failed]}
+    await start(ask, COPY)
+    objects.events = [
+        {"metadata": {"uid": f"e{n}"}, "involvedObject": {"uid": "uid-0"}, "eventTime": f"2026-01-01T00:00:{n:02}Z"}
+        for n in range(52)
+    ]
+    path = "/api/object?namespace=shop&kind=ReplayJob&name=night"
+    shown = json.loads((await ask(path))[1])
+    ((trouble,), events) = shown["troubles"], shown["events"]
+    assert (trouble["runbook"], trouble["page"]) == (
+        "runbooks/SluiceReplayFailed.md",
+        "guides/replay-troubleshooting.md",
+    )
+    assert (events[0]["uid"], len(events), shown["notes"][0][:27]) == ("e51", 50, "2 older Events are left out")
+    objects.forbidden = {"Event"}
+    shown = json.loads((await ask(path))[1])
+    assert (shown["events"], shown["notes"]) == (None, ["you may not list the Events of namespace shop"])
+
+
+def test_every_reason_has_advice_and_every_runbook_that_is_named_is_in_the_package():
+    assert [reason for reason in Reason if not find_advice(reason)["remedy"]] == []
+    replays = [find_runbook("ReplayJob", "Refused", has_ended=ended) for ended in (True, False)]
+    assert {*replays, *(f"runbooks/{name}.md" for name in RUNBOOKS)} <= read_manual().keys()

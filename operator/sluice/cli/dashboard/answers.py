@@ -14,7 +14,7 @@ from sluice.api.base import problems
 from sluice.api.objects import InvalidSpecError
 from sluice.browse.session import BrowseError
 from sluice.cli.kubernetes import describe_cli_error
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import ADVICE, NOT_ACCEPTED, KafkaError
 from sluice.kube.errors import KubeError
 
 Form = TypeVar("Form", bound=BaseModel)
@@ -33,6 +33,8 @@ _CONTROLS: Final = {
     "set spec.target.partitioning to ByKey (replay create --by-key)": 'choose "By key" under Partitions',
     "To try again, delete this ReplayJob and apply it again": "Then press Plan again",
     "create another ReplayJob with the right name": "correct the name",
+    "left out: topic search --unevaluated All lists them": "left out",
+    "set spec.rewind.onlyBack": 'tick "Only move back"',
     "use --key-regex": 'use "Key matches"',
     "add --hex for these bytes": "for bytes, use an expression with keyHex, headersHex or valueHex",
     "use --where": "use an expression",
@@ -48,6 +50,9 @@ _CONTROLS: Final = {
 }
 """The page's words for the flags in messages that it shares with the commands. Longer phrases come first."""
 _FLAGS: Final = re.compile(rf"(?<!\S)({'|'.join(map(re.escape, _CONTROLS))})(?![\w-])")
+_CODE: Final = re.compile(rf" \(({'|'.join([*ADVICE, NOT_ACCEPTED])})\)")
+"""An error code that only repeats the words before it."""
+_BARE_CODE: Final = re.compile(r"(?<=Kafka answered )[A-Z]+(_[A-Z]+)+")
 
 
 async def read_form(request: web.Request, form: type[Form]) -> Form:
@@ -60,15 +65,16 @@ async def read_form(request: web.Request, form: type[Form]) -> Form:
         raise web.HTTPBadRequest(text="; ".join(problems(error))) from error
 
 
-def name_controls(message: str) -> str:
-    """The message with the page's controls in place of the commands' flags."""
+def reword_for_page(message: str) -> str:
+    """The message with the page's controls in place of the commands' flags, and without Kafka's error codes."""
+    message = _BARE_CODE.sub(lambda found: f'"{found[0].lower().replace("_", " ")}"', _CODE.sub("", message))
     return _FLAGS.sub(lambda found: _CONTROLS[found[0]], message)
 
 
 def encode_answer(value: dict[str, Any]) -> bytes:
     """JSON in which integers that JavaScript would round are strings, and ``notes`` name the page's controls."""
     if "notes" in value:
-        value = value | {"notes": [name_controls(note) for note in value["notes"]]}
+        value = value | {"notes": [reword_for_page(note) for note in value["notes"]]}
     try:
         return orjson.dumps(value, option=orjson.OPT_STRICT_INTEGER)
     except orjson.JSONEncodeError:
@@ -93,10 +99,10 @@ def answer_with(value: dict[str, Any]) -> web.Response:
 def describe_failure(error: Exception) -> str:
     """The message that a command would print for this error, in the page's words."""
     if isinstance(error, KafkaError):
-        return error.message
+        return reword_for_page(error.message)
     if isinstance(error, KubeError) and error.code == 401:
         return "Kubernetes doesn't accept your credentials any more: log in, and start the dashboard again"
-    return name_controls(describe_cli_error(error) if isinstance(error, KubeError) else str(error))
+    return reword_for_page(describe_cli_error(error) if isinstance(error, KubeError) else str(error))
 
 
 @web.middleware

@@ -19,7 +19,7 @@ def dashboard(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Serve a page on this machine: find records on a topic's timeline, replay them, and approve replays.
+    """Serve a page on this machine: find records on a timeline, replay them, rewind groups, and approve replays.
 
     It prints the page's address, and runs until Ctrl-C. The page acts with your kubeconfig, so keep the address secret.
     """

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from typing import Annotated, Any, Literal
+from datetime import UTC, datetime
+from typing import Annotated, Any, Final, Literal
 
-from pydantic import AfterValidator, BaseModel, ConfigDict, Field
+from pydantic import AfterValidator, AwareDatetime, BaseModel, ConfigDict, Field
 from pydantic.alias_generators import to_camel
 
 from sluice.api.objects import Key
@@ -14,7 +15,11 @@ from sluice.browse.places import parse_key
 from sluice.browse.session import BrowseError
 from sluice.cli.kubectl_flags import describe_bad_name
 from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
+from sluice.plan.bounds import OFFSET, parse_bare_number
+from sluice.plan.times import format_rfc3339, guess_time
 
+_WAIT_SECONDS: Final = 600
+"""Time to stop a group's consumers after a Rewind is started, as with ``group rewind``."""
 ObjectName = Annotated[str, Field(pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$")]
 
 
@@ -50,6 +55,12 @@ class TopicForm(ClusterForm):
     """A topic, by its name in Kafka."""
 
     topic: str
+
+
+class GroupForm(ClusterForm):
+    """A group, by its id in Kafka."""
+
+    group: str = Field(min_length=1)
 
 
 class TimelineForm(TopicForm):
@@ -99,10 +110,31 @@ class SelectedBytes(BaseModel):
     text: str | None
 
 
-class CopyForm(SearchForm):
-    """The replay of a search. The last three fields are as that search has reported them."""
+class JobForm(ClusterForm):
+    """A ReplayJob to be. The server has sent the last two fields, in its first answer about this form.
+
+    Attributes:
+        manifest: the manifest that the page shows.
+        now: the time from which that manifest counts an age such as ``6h``.
+    """
 
     name: str
+    manifest: str = ""
+    now: AwareDatetime = Field(default_factory=lambda: datetime.now(UTC))
+
+
+class RewindForm(JobForm):
+    """A Rewind, typed as for ``group rewind``. Without a ``topic``, the group moves in all of its topics."""
+
+    group: str
+    end: TypedBound = Field(alias="to")
+    topic: str = ""
+    only_back: bool = True
+
+
+class CopyForm(SearchForm, JobForm):
+    """The replay of a search. The last three fields are as that search has reported them."""
+
     target: str
     ordering: Literal["Refuse", "AcceptReordering", "SkipSuperseded"] = "Refuse"
     partitioning: Literal["Preserve", "ByKey"] = "Preserve"
@@ -116,13 +148,27 @@ class CopyForm(SearchForm):
         return typed if self.as_bytes is None else replace(typed, **self.as_bytes.model_dump(), hex=True)
 
 
-def build_manifest(form: CopyForm) -> dict[str, Any]:
-    """The ReplayJob that ``replay create`` builds from the same words.
+def _list_rewind_flags(form: RewindForm) -> ReplayFlags:
+    goal = form.end.strip()
+    if (number := parse_bare_number(goal)) is not None and (time := guess_time(number)) is not None:
+        raise BrowseError(f"{goal} may be an offset or a time: write {OFFSET}{goal}, or {format_rfc3339(time)}")
+    return ReplayFlags(
+        form.name,
+        form.cluster.removeprefix(f"{form.namespace}/"),
+        source=None,
+        target=None,
+        start=None,
+        end=goal or None,
+        rewind=form.group,
+        topics=(form.topic,) if form.topic else (),
+        only_back=form.only_back,
+        wait_seconds=_WAIT_SECONDS,
+        now=form.now,
+    )
 
-    Raises:
-        BrowseError: the replay is invalid.
-    """
-    flags = ReplayFlags(
+
+def _list_copy_flags(form: CopyForm) -> ReplayFlags:
+    return ReplayFlags(
         form.name,
         form.cluster.removeprefix(f"{form.namespace}/"),
         form.topic,
@@ -136,6 +182,15 @@ def build_manifest(form: CopyForm) -> dict[str, Any]:
         skip_expired=form.skip_expired,
         by_key=form.partitioning == "ByKey",
     )
+
+
+def build_manifest(form: CopyForm | RewindForm) -> dict[str, Any]:
+    """The ReplayJob that ``replay create`` builds from the same words.
+
+    Raises:
+        BrowseError: the replay is invalid.
+    """
+    flags = _list_rewind_flags(form) if isinstance(form, RewindForm) else _list_copy_flags(form)
     if refusal := describe_bad_name("ReplayJob", form.name):
         raise BrowseError(refusal)
     try:

@@ -21,8 +21,17 @@ from sluice.browse.search_context import SearchContext
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.browse.tail import last_records
 from sluice.browse.timeline import read_timeline
-from sluice.cli.dashboard.answers import EXPLAINED, answer_with, describe_failure, encode_answer, read_form
-from sluice.cli.dashboard.forms import ClusterForm, SearchForm, TimelineForm, TopicForm
+from sluice.cli.dashboard.answers import (
+    EXPLAINED,
+    answer_with,
+    describe_failure,
+    encode_answer,
+    read_form,
+    reword_for_page,
+)
+from sluice.cli.dashboard.forms import ClusterForm, GroupForm, SearchForm, TimelineForm, TopicForm
+from sluice.cli.dashboard.group_page import read_group_page
+from sluice.cli.dashboard.match_times import MatchTimes
 from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.errors import KafkaError
@@ -32,6 +41,7 @@ from sluice.plan.browse.object_views import SourcedView
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_progress import OTHER_SCHEMAS, excludes_on_error, list_replay_flags, parse_unevaluated
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.schema.schema import Schema
 
 _NEWEST: Final = 25
 _SHOWN_RECORDS: Final = 500
@@ -54,6 +64,8 @@ class KafkaRoutes:
             web.get("/api/topics", self._list_topics),
             web.get("/api/groups", self._list_groups),
             web.get("/api/topic", self._describe_topic),
+            web.get("/api/group", self._describe_group),
+            web.get("/api/schema", self._describe_schema),
             web.get("/api/timeline", self._read_timeline),
             web.get("/api/newest", self._read_newest),
             web.post("/api/search", self._search),
@@ -95,6 +107,15 @@ class KafkaRoutes:
     async def _describe_topic(self, request: web.Request) -> web.Response:
         form = await read_form(request, TopicForm)
         return await self._answer_listing(form, describe_topic, form.topic)
+
+    async def _describe_group(self, request: web.Request) -> web.Response:
+        form = await read_form(request, GroupForm)
+        return await self._answer_listing(form, read_group_page, form.group)
+
+    async def _describe_schema(self, request: web.Request) -> web.Response:
+        """The versions of the values' schema with their texts, the current one first."""
+        schemas = await self._find_schemas(await read_form(request, TopicForm))
+        return answer_with({"versions": _list_versions(schemas.value), "notes": list(schemas.notes)})
 
     async def _read_timeline(self, request: web.Request) -> web.Response:
         form, now = await read_form(request, TimelineForm), round(time.time() * 1000)
@@ -159,11 +180,13 @@ class KafkaRoutes:
         opening = {"readAs": session.identity, "range": found.as_json(), "notes": [*schemas.notes, *found.notes]}
         await response.write(encode_answer(opening) + b"\n")
         decoder, room, room_bytes, due = RecordDecoder(schemas), _SHOWN_RECORDS, _SHOWN_BYTES, 0.0
+        times = MatchTimes()
         async with aclosing(
             search_topic(session, form.topic, found, selection, schemas.value, unevaluated=unevaluated)
         ) as steps:
             async for step in steps:
                 shown, progress = [], step.progress
+                times.add(step.records)
                 for record in step.records[:room]:
                     if room_bytes > 0:
                         shown.append(record)
@@ -179,9 +202,11 @@ class KafkaRoutes:
                     "skipExpired": "--skip-expired" in flags,
                     "asBytes": _export_bytes(selection),
                 }
-                line = {"progress": progress.as_json(), "summary": progress.describe()}
+                gaps = {"gaps": list(map(reword_for_page, progress.list_gaps()))}
+                line = {"progress": progress.as_json() | gaps, "summary": progress.describe()}
                 line |= {} if unevaluated else {"replay": replay}
                 line["times"] = progress.describe_times() or ""
+                line |= times.report(is_last=progress.ended is not None)
                 more = [OTHER_SCHEMAS] if schemas.notes and progress.unjudged else []
                 more += await context.explain_result(selection, progress) if progress.ended else []
                 if more:
@@ -193,6 +218,19 @@ def _export_bytes(selection: SearchSelection) -> dict[str, Any] | None:
     """A selection with bytes as `SelectedBytes`, which the page sends back with the form of a replay."""
     words = {"keys": selection.keys, "keyPrefixes": selection.key_prefixes, "headers": selection.headers}
     return {**{name: list(some) for name, some in words.items()}, "text": selection.text} if selection.hex else None
+
+
+def _list_versions(schema: Schema | None) -> list[dict[str, Any]]:
+    if schema is None:
+        return []
+    earlier = [one for one in reversed(schema.versions) if one.text.definition != schema.definition]
+    return [
+        {"definition": schema.definition, "imports": schema.imports},
+        *(
+            {"definition": one.text.definition, "imports": one.text.imports, "id": one.id, "version": one.number}
+            for one in earlier
+        ),
+    ]
 
 
 async def _decode(decoder: RecordDecoder, records: Iterable[RawRecord]) -> list[dict[str, Any]]:

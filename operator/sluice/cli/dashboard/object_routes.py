@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -11,13 +12,14 @@ from aiohttp import web
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, clusters_of, key_of
+from sluice.api.reasons import Reason
 from sluice.cli.dashboard.answers import answer_with, read_form
 from sluice.cli.dashboard.forms import PageScope
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kube.client import Body, Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.cluster_view import summarise_cluster
-from sluice.plan.browse.object_views import summarise_object
+from sluice.plan.browse.object_views import ObjectTrouble, summarise_object
 from sluice.plan.doctor.object_advice import is_finished
 
 _CLUSTER: Final = "MessagingCluster"
@@ -57,21 +59,28 @@ class ObjectRoutes:
         return answer_with({"namespace": namespace, "namespaces": namespaces, "clusters": names})
 
     async def _summarise(self, request: web.Request) -> web.Response:
+        """The objects of a namespace, the clusters that it has or uses, and their Archives; other clusters by name."""
         namespace, now = (await read_form(request, PageScope)).namespace, datetime.now(UTC)
         listed = dict(zip(KINDS, await asyncio.gather(*(self._list(kind, namespace) for kind in KINDS)), strict=True))
-        await self._add_used_clusters([body for bodies, _ in listed.values() for body in bodies], *listed[_CLUSTER])
+        own = [body for bodies, _ in listed.values() for body in bodies if key_of(body).namespace == namespace]
+        await self._add_used_clusters(own, *listed[_CLUSTER])
+        used = {*map(key_of, own), *(key for body in own for key in clusters_of(body))}
+        shown = {kind: bodies for kind, (bodies, _) in listed.items()}
+        shown[_CLUSTER] = [body for body in listed[_CLUSTER][0] if key_of(body) in used]
+        shown["Archive"] = [body for body in listed["Archive"][0] if not used.isdisjoint(clusters_of(body))]
         troubled = [
-            summary.as_json()
-            for bodies, _ in listed.values()
+            summarise_object(body, now).as_json()
+            for bodies in shown.values()
             async for body in iterate_cooperatively(bodies)
-            if not is_finished(body)
-            and not body["spec"].get("dryRun")
-            and (summary := summarise_object(body, now)).troubles
+            if not is_finished(body) and not body["spec"].get("dryRun") and list_troubles(body, now)
         ]
         return answer_with(
             {
-                "clusters": [summarise_cluster(body, now).as_json() for body in listed[_CLUSTER][0]],
-                "archives": [summarise_archive(body, now) for body in listed["Archive"][0]],
+                "clusters": [summarise_cluster(body, now).as_json() for body in shown[_CLUSTER]],
+                "archives": [summarise_archive(body, now) for body in shown["Archive"]],
+                "elsewhere": [
+                    summarise_object(body, now).as_json() for body in listed[_CLUSTER][0] if key_of(body) not in used
+                ],
                 "troubled": troubled,
                 "notes": [note for _, notes in listed.values() for note in notes],
             }
@@ -97,6 +106,11 @@ class ObjectRoutes:
             return [], [f"you may not list the {kind}s of namespace {namespace}"]
         except NotFoundError:
             return [], [f"Kubernetes has no kind {kind}: install or upgrade Sluice's CRDs"]
+
+
+def list_troubles(body: Mapping[str, Any], now: datetime) -> list[ObjectTrouble]:
+    """The troubles of an object. A replay that runs isn't ready yet, and that is no trouble."""
+    return [trouble for trouble in summarise_object(body, now).troubles if trouble.reason != Reason.RUNNING]
 
 
 def summarise_archive(body: Body, now: datetime) -> dict[str, Any]:

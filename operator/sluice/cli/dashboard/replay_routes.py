@@ -11,35 +11,43 @@ from typing import Any, Final, Literal
 from aiohttp import web
 
 from sluice.api.base import API_VERSION, DRY_RUN_OF
+from sluice.api.choices import ExpressionProblem
 from sluice.api.objects import InvalidSpecError, ReplayJob, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayPhase
+from sluice.api.replay_progress import ProblemRecords
 from sluice.browse.session import BrowseError
-from sluice.cli.dashboard.answers import answer_with, read_form
-from sluice.cli.dashboard.forms import CopyForm, ObjectName, PageScope, build_manifest
+from sluice.cli.dashboard.answers import answer_with, read_form, reword_for_page
+from sluice.cli.dashboard.forms import CopyForm, ObjectName, PageScope, RewindForm, build_manifest
 from sluice.cli.dashboard.object_routes import list_where_allowed
+from sluice.cli.dashboard.selection_summary import summarise_selection
 from sluice.cli.kubernetes import annotate_resource, new_request_token
 from sluice.cli.printing import format_output
 from sluice.cli.replay.control import KIND, approval_annotation, explain_needless_act, explain_refused_approval
-from sluice.cli.replay.plan_output import describe_ready, estimate_lines, find_ready_condition, plan_lines, rewind_lines
+from sluice.cli.replay.plan_output import (
+    describe_ready,
+    estimate_lines,
+    find_ready_condition,
+    list_plan_warnings,
+    plan_lines,
+    rewind_lines,
+)
 from sluice.cli.replay.watch import describe_ending, describe_progress, is_replay_over
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.approval import REQUESTED_BY, read_approvals
 from sluice.plan.replay.control import ControlAct
-from sluice.plan.replay.expression_report import selects_unevaluated
+from sluice.plan.replay.expression_report import describe_example, selects_unevaluated
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
+from sluice.plan.replay.position.expression_problems import describe_cause
+from sluice.plan.text import format_count
 
 _PLAN_SECONDS: Final = 45
 _POLL_SECONDS: Final = 0.4
+_WARNING: Final = "warning: "
+_FAILURE: Final = "the replay would fail: "
 _TTL_SECONDS: Final = 60
 """Seconds after which the operator deletes a finished dry run that the dashboard couldn't delete any more."""
-
-
-class ReplayStartForm(CopyForm):
-    """A replay to start, with the manifest that the page shows."""
-
-    manifest: str
 
 
 class ReplayNameForm(PageScope):
@@ -52,7 +60,7 @@ class ReplayActForm(ReplayNameForm):
     """An act on the very ReplayJob, and the very plan, that the page shows."""
 
     uid: str
-    act: Literal["approve", "suspend", "resume", "cancel"]
+    act: Literal["approve", "suspend", "resume", "cancel", "undo"]
     plan: str = ""
 
 
@@ -73,21 +81,23 @@ class ReplayRoutes:
             web.get("/api/replays", self._list),
             web.get("/api/replay", self._show),
             web.post("/api/act", self._act),
-            web.post("/api/manifest", self._write_manifest),
-            web.post("/api/plan", self._plan),
-            web.post("/api/start", self._start),
+            *(
+                web.post(f"/api/{mode}{step}", handler)
+                for mode in ("", "rewind/")
+                for step, handler in (("manifest", self._write_manifest), ("plan", self._plan), ("start", self._start))
+            ),
         ]
 
     async def _list(self, request: web.Request) -> web.Response:
         scope = await read_form(request, PageScope)
         bodies, notes = await list_where_allowed(self._kube, KIND, scope.namespace)
-        replays = []
+        replays, everywhere = [], not notes
         for body in sorted(bodies, key=lambda body: body["metadata"]["creationTimestamp"], reverse=True):
             try:
                 replays.append(_summarise(_parse_job(body)) | {"createdAt": body["metadata"]["creationTimestamp"]})
             except BrowseError as error:
                 notes.append(str(error))
-        return answer_with({"replays": replays, "notes": notes})
+        return answer_with({"replays": replays, "everywhere": everywhere, "notes": notes})
 
     async def _show(self, request: web.Request) -> web.Response:
         form = await read_form(request, ReplayNameForm)
@@ -114,11 +124,12 @@ class ReplayRoutes:
         return answer_with({"act": form.act})
 
     async def _write_manifest(self, request: web.Request) -> web.Response:
-        return answer_with({"manifest": format_output(build_manifest(await read_form(request, CopyForm)), "yaml")})
+        form = await _read_job_form(request)
+        return answer_with({"manifest": format_output(build_manifest(form), "yaml"), "now": form.now.isoformat()})
 
     async def _plan(self, request: web.Request) -> web.Response:
         """The operator's own plan, from a dry run with the whole spec, so that it is refused where the replay would."""
-        form = await read_form(request, CopyForm)
+        form = await _read_job_form(request)
         body, name = build_manifest(form), f"{form.name[:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
         await self._kube.create(body, dry_run=True)  # admission's refusals then have the replay's own name
         body["metadata"] |= {"name": name, "annotations": {DRY_RUN_OF: form.name}}
@@ -149,7 +160,8 @@ class ReplayRoutes:
             left = await self._delete_dry_run(namespace, name)
         if job.status.phase is not ReplayPhase.PLANNED:
             raise BrowseError(". ".join([describe_ready(job), *left]))
-        return _detail(job) | {"notes": left}
+        planned = _detail(job)
+        return planned | {"warnings": list(map(reword_for_page, planned["warnings"])), "notes": left}
 
     async def _delete_dry_run(self, namespace: str, name: str) -> list[str]:
         try:
@@ -159,7 +171,7 @@ class ReplayRoutes:
         return []
 
     async def _start(self, request: web.Request) -> web.Response:
-        form = await read_form(request, ReplayStartForm)
+        form = await _read_job_form(request)
         if format_output(body := build_manifest(form), "yaml") != form.manifest:
             raise BrowseError("the replay would differ from the manifest on the screen: press Plan again")
         created = await self._kube.create(body)
@@ -169,6 +181,12 @@ class ReplayRoutes:
         if (body := await self._kube.get(API_VERSION, KIND, namespace, name)) is None:
             raise BrowseError(f"ReplayJob {namespace}/{name} doesn't exist: choose one from the list of replays")
         return body
+
+
+async def _read_job_form(request: web.Request) -> CopyForm | RewindForm:
+    if request.path.startswith("/api/rewind/"):
+        return await read_form(request, RewindForm)
+    return await read_form(request, CopyForm)
 
 
 def _parse_job(body: Mapping[str, Any]) -> ReplayJob:
@@ -202,6 +220,14 @@ def _summarise(job: ReplayJob) -> dict[str, Any]:
     }
 
 
+def _describe_problem(problem: ProblemRecords) -> dict[str, str]:
+    if problem.cause is ExpressionProblem.DIFFERENT_TYPES:
+        text = f"in {format_count(problem.records, 'record')}, it compares values of different types"
+    else:
+        text = describe_cause(problem)
+    return {"cause": problem.cause, "text": text, "example": describe_example(problem)}
+
+
 def _detail(job: ReplayJob) -> dict[str, Any]:
     """A replay with its plan, in the sentences of ``replay plan``."""
     status, lines = job.status, list[str]()
@@ -210,15 +236,25 @@ def _detail(job: ReplayJob) -> dict[str, Any]:
     elif status.plan is not None:
         lines += plan_lines(describe_sources(job.spec), describe_targets(job.spec), status.plan, job.spec.pace)
     lines += estimate_lines(status.estimate, included=selects_unevaluated(job.spec)) if status.estimate else ()
+    warnings = [line.removeprefix(_WARNING) for line in lines if line.startswith((_WARNING, _FAILURE))]
+    if status.rewind is not None:
+        warnings = list_plan_warnings(job)  # which know that the Rewind waits for the group's members
     if job.unknown:
-        lines.append(f"warning: this version doesn't know spec.{', spec.'.join(job.unknown)}: upgrade the command")
+        warnings.append(f"this version doesn't know spec.{', spec.'.join(job.unknown)}: upgrade the command")
     recorded = [approval.user for approval in read_approvals(job.annotations) if approval.plan_hash == status.plan_hash]
     return _summarise(job) | {
         "uid": job.uid,
         "over": is_replay_over(job),
-        "progress": describe_ending(job) if is_replay_over(job) else describe_progress(job),
+        "progress": describe_ending(job).removeprefix(f"{job.name}: ")
+        if is_replay_over(job)
+        else describe_progress(job),
+        "problems": list(map(_describe_problem, status.progress.expression_problems or ())) if status.progress else [],
         "planHash": status.plan_hash,
-        "lines": lines,
+        "selection": summarise_selection(job.spec),
+        # The first line has only names, time and hash, which the page shows in their own places.
+        "lines": [line for line in lines[1:] if not line.startswith((_WARNING, _FAILURE))],
+        "warnings": warnings,
+        "undoable": explain_needless_act(ControlAct.UNDO, job) is None and is_replay_over(job),
         "approvedBy": recorded,
         **status.model_dump(mode="json", by_alias=True, include={"plan", "rewind", "estimate"}),
     }

@@ -20,6 +20,7 @@ from sluice.cli.dashboard.kafka_routes import KafkaRoutes
 from sluice.cli.dashboard.object_routes import ObjectRoutes
 from sluice.cli.dashboard.replay_routes import ReplayRoutes
 from sluice.cli.dashboard.sessions import SharedSessions
+from sluice.cli.dashboard.trouble_routes import TroubleRoutes
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import with_kubernetes
 from sluice.kube.client import Kube
@@ -60,7 +61,7 @@ async def serve_dashboard(kube: Kube, namespace: str, listener: socket.socket) -
     app = web.Application(middlewares=[guard_requests(token, port), explain_errors])
     app.on_response_prepare.append(add_security_headers)
     app.router.add_get("/{file:[^/]*}", send_file, name="page")
-    for part in (ObjectRoutes(kube, namespace), replays, KafkaRoutes(kube, sessions)):
+    for part in (ObjectRoutes(kube, namespace), TroubleRoutes(kube), replays, KafkaRoutes(kube, sessions)):
         app.add_routes(part.routes())
     # A search ends when the page drops its request.
     runner = web.AppRunner(app, handler_cancellation=True, access_log=None, shutdown_timeout=1)

@@ -1,11 +1,13 @@
 // The page's frame: navigation, the choice of namespace, cluster and User, and the view that the address names.
 
 import { h } from "./dom.js";
+import { groupView } from "./group.js";
 import { groupsView, topicsView } from "./listings.js";
 import { overview } from "./overview.js";
 import { awaitsApproval, liveReplays, replayView, replaysView } from "./replays.js";
 import { address, changing, connection, live, route, setQuery, start } from "./state.js";
 import { topicView } from "./topic.js";
+import { manualView, objectView } from "./trouble.js";
 import { empty, loaded, pill, select } from "./widgets.js";
 
 const SECTIONS = [["", "Overview"], ["topics", "Topics"], ["groups", "Groups"], ["replays", "Replays"]];
@@ -16,18 +18,22 @@ let known; // the latest namespaces and clusters, so that the choosers stay whil
 function view(scope) {
   const [section, ...names] = route.path;
   if (section === "replays") return names.length === 2 ? replayView(...names) : replaysView(scope);
+  if (section === "objects" && names.length === 3) return objectView(...names);
+  if (section === "manual") return manualView(names.join("/"));
   if (section !== "topics" && section !== "groups") return overview(scope);
   if (!scope.cluster) {
     return h(".card", empty("No cluster",
       `You can see no MessagingCluster that namespace ${scope.namespace} has or uses. Choose another namespace.`));
   }
-  return section === "groups" ? groupsView(scope) : names.length ? topicView(scope, names[0]) : topicsView(scope);
+  if (section === "groups") return names.length ? groupView(scope, names[0]) : groupsView(scope);
+  return names.length ? topicView(scope, names[0]) : topicsView(scope);
 }
 
 function choosers(scope) {
   const chooser = (label, control) => h("label.chooser", { key: label }, label, control);
   const options = (names, chosen) => [...new Set([...names, chosen])].filter(Boolean).map((name) => [name]);
-  const move = (query) => (location.hash = address(route.path.slice(0, 1), { cluster: null, user: null, ...query }));
+  const section = SECTIONS.filter(([path]) => path === route.path[0]).map(([path]) => path);
+  const move = (query) => (location.hash = address(section, { cluster: null, user: null, ...query }));
   const reads = scope.cluster && ["topics", "groups"].includes(route.path[0]);
   const users = reads && (live("users", { ...scope, user: null }, 60).data?.users ?? []);
   return [
@@ -48,7 +54,7 @@ function themeButton() {
   const dark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   const other = dark ? "light" : "dark", label = `Switch to the ${other} theme`;
   const onclick = changing(() => localStorage.setItem("theme", (root.dataset.theme = other)));
-  return h("button.quiet", { onclick, title: label, "aria-label": label }, "◐");
+  return h("button.quiet.theme", { onclick, title: label, "aria-label": label }, "◐");
 }
 
 function render() {
@@ -67,8 +73,8 @@ function render() {
       h("a.brand", { href: address([]) }, h("img", { src: "logo.svg", alt: "", width: 26, height: 26 }), "Sluice"),
       h("nav", SECTIONS.map(([path, title]) =>
         h("a", { href: address([path]), "aria-current": path === section && "page" },
-          title, path === "replays" && waiting > 0 && pill("warn", `${waiting} to approve`)))),
-      known && choosers({ ...scope, namespace: namespace ?? known.namespace }), themeButton()),
+          title, path === "replays" && waiting > 0 && pill("warn", [waiting, h("span.roomy", " to approve")])))),
+      h(".choosers", known && choosers({ ...scope, namespace: namespace ?? known.namespace })), themeButton()),
     h("main.stack", { key: String(route.path) }, answer.data ? view(scope) : loaded(answer)),
   ];
 }

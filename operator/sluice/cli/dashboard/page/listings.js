@@ -2,34 +2,44 @@
 
 import { h } from "./dom.js";
 import { address, live, remember } from "./state.js";
-import { bytes, card, checkbox, count, empty, filtered, loaded, pill, readiness, table } from "./widgets.js";
+import { objectAddress } from "./trouble.js";
+import { bytes, card, checkbox, count, empty, filtered, loaded, pill, readiness, sentence, table,
+  visible } from "./widgets.js";
 
 /** The notes of a listing: a warning if it lacks figures, otherwise small print. */
-export const remarks = ({ complete, notes }) =>
-  notes.length > 0 && h(complete ? "ul.lines.soft.small" : "ul.lines.note.warn", notes.map((text) => h("li", text)));
+export const remarks = ({ complete, notes }) => notes.length > 0 &&
+  h(complete ? "ul.lines.soft.small" : "ul.lines.note.warn", notes.map((text) => h("li", visible(sentence(text)))));
 
-const figure = (title, width, value, format = count) =>
+export const seenBy = (data) => data?.seenBy && h("span.end.soft.small", `As seen by ${data.seenBy}`);
+
+export const figure = (title, width, value, format = count) =>
   ({ title, width, number: true, sort: (row) => value(row) && BigInt(value(row)), cell: (row) => format(value(row)) });
+
+const troubleLink = (object, { reason, message }) => h("a", { href: objectAddress(object), title: message },
+  pill(object.ready === false ? "bad" : "warn", reason));
+
+/** Kafka's `Dead` is also the state of a group that has never existed. */
+export const groupState = (state) =>
+  pill(state === "Stable" ? "good" : "plain", state === "Dead" ? "Not in Kafka" : (state ?? "Unknown"));
 
 export function topicState({ object, inKafka, offline, underReplicated }) {
   if (offline) return pill("bad", `${offline} offline`);
   if (underReplicated) return pill("warn", `${underReplicated} under-replicated`);
   if (!object) return h("span.soft.small", "no Topic object");
   if (object.ready && inKafka === false) return pill("bad", "Not in Kafka");
-  return object.ready && object.troubles.length ? pill("warn", object.troubles[0].reason)
-    : readiness(object.ready, object.reason);
+  return object.troubles.length ? troubleLink(object, object.troubles[0]) : readiness(object.ready, object.reason);
 }
 
 /** The view of `noun`, which is topics or groups. Kafka's and Sluice's own are shown on request. */
 function listingView(scope, title, noun, tableOf, ifEmpty) {
-  const state = remember(noun, { internal: false });
-  return [h("h1", title), loaded(live(noun, scope), (data) => {
+  const state = remember(noun, { internal: false }), answer = live(noun, scope);
+  return [h(".row", h("h1", title), seenBy(answer.data)), loaded(answer, (data) => {
     const all = data[noun].filter((row) => state.internal || !row.internal);
     const [tools, rows] =
       filtered(`Filter ${noun}`, all, (row) => `${row.name} ${row.topics?.map((one) => one.topic) ?? ""}`);
     const internal = checkbox(`Internal ${noun}`, state.internal, (checked) => (state.internal = checked));
     const nothing = all.length ? empty("Nothing matches", "A row has to contain each word of the filter.")
-      : empty(`No ${noun} in sight`, ifEmpty);
+      : empty(`No ${noun} that you can see`, ifEmpty);
     const listing = card(`In ${scope.cluster}`, [tools, internal], rows.length ? tableOf(rows) : nothing);
     return [!data.complete && remarks(data), listing, data.complete && remarks(data)];
   })];
@@ -42,29 +52,29 @@ export const groupsView = (scope) =>
     "A group appears once it has members, offsets or a ConsumerGroup.");
 
 const topicTable = (topics) => table("Topics", [
-  { title: "Name", width: "minmax(200px, 3fr)", sort: (topic) => topic.name,
+  { title: "Name", width: "minmax(200px, 3fr)", narrow: "minmax(0, 1fr)", sort: (topic) => topic.name,
     cell: (topic) => h("a.open", { href: address(["topics", topic.name]), title: topic.name }, topic.name) },
-  { title: "State", width: "170px", cell: topicState,
+  { title: "State", width: "190px", narrow: "90px", cell: topicState,
     sort: ({ object }) => object && `${object.ready} ${object.reason}` },
   { title: "Namespace", width: "minmax(90px, 1fr)", cell: (topic) => topic.object?.namespace,
     sort: (topic) => topic.object?.namespace },
   figure("Partitions", "90px", (topic) => topic.partitions),
   figure("Replicas", "80px", (topic) => topic.replicas),
-  figure("Offsets", "170px", (topic) => topic.offsets),
+  { ...figure("Offsets", "170px", (topic) => topic.offsets), narrow: "84px" },
   figure("Size", "90px", (topic) => topic.bytes, bytes),
 ], topics, (topic) => topic.name);
 
-const topicLink = (name, text = name) => h("a", { href: address(["topics", name]) }, text);
+export const topicLink = (name, text = name) => h("a", { href: address(["topics", name]) }, text);
 const lagOf = ({ lag, knownLag }) => (lag != null ? count(lag) : knownLag ? `at least ${count(knownLag)}` : "unknown");
 
 export const groupTable = (groups) => table("Groups", [
-  { title: "Group", width: "minmax(140px, 2fr)", sort: (group) => group.name,
-    cell: (group) => h("b", { title: group.name }, group.name) },
-  { title: "State", width: "minmax(110px, 1.5fr)", sort: (group) => group.state, cell: ({ state, object }) => h(".row",
-    pill(state === "Stable" ? "good" : "plain", state ?? "Unknown"),
-    object?.troubles.map(({ reason, message }) => h("span", { title: message }, pill("warn", reason)))) },
+  { title: "Group", width: "minmax(140px, 2fr)", narrow: "minmax(0, 1fr)", sort: (group) => group.name,
+    cell: ({ name }) => h("a.open", { href: address(["groups", name]), title: name }, visible(name)) },
+  { title: "State", width: "minmax(170px, 1.5fr)", narrow: "90px", sort: (group) => group.state,
+    cell: ({ state, object }) =>
+      h(".row", object?.troubles.map((trouble) => troubleLink(object, trouble)), groupState(state)) },
   figure("Members", "80px", (group) => group.members),
-  { ...figure("Lag", "130px", (group) => group.lag ?? group.knownLag), cell: lagOf },
+  { ...figure("Lag", "120px", (group) => group.lag ?? group.knownLag), narrow: "84px", cell: lagOf },
   { ...figure("Dead letters", "100px", (group) => group.deadLetters?.waiting),
     cell: ({ deadLetters: letters }) =>
       letters && topicLink(letters.topic, letters.waiting == null ? "unknown" : count(letters.waiting)) },

@@ -11,6 +11,7 @@ const ORDERINGS = [
 ];
 const PARTITIONINGS = [["Preserve", "Keep their numbers"], ["ByKey", "By key"]];
 const INVITATION = "First drag over the timeline, or search. What you find can be copied to a topic, exactly once.";
+const ONLY_MATCHES = "A replay copies the matches of a search. Show the matches to plan one.";
 const GROWS = "Records that are written before the replay starts are copied too, if they fit range and selection.";
 
 /** The form is always there: leaving a field of the search for one of these begins or ends a search. */
@@ -18,7 +19,8 @@ export function replayCard(scope, topic, asked, search) {
   const form = remember("replay", {
     name: suggestName(topic), target: "", ordering: "Refuse", partitioning: "Preserve",
   });
-  const progress = search?.progress, hasNoRecords = !search || (search.ended && !progress);
+  const progress = search?.replay && search.progress;
+  const hasNoRecords = !search || asked.unevaluated || (search.ended && !progress);
   const request = { ...scope, topic, ...asked, ...search?.replay, ...form, target: form.target.trim() };
   const steps = planner("", request, Boolean(progress));
   if (hasNoRecords) steps.submitted = false;
@@ -29,8 +31,8 @@ export function replayCard(scope, topic, asked, search) {
   return card("Replay", amount, h(".padded.stack.tight",
     h("form.stack.tight", { onsubmit: steps.onsubmit },
       h(".fields",
-        field("Target topic", form, "target", { required: true, list: "targets" }),
-        field("Name", form, "name", { required: true })),
+        field("Target topic", form, "target", { required: true, list: "targets", wide: true }),
+        field("Name", form, "name", { required: true, wide: true })),
       h("datalist", { id: "targets" }, fitting.map(({ name }) => h("option", { value: name }))),
       h(".fields",
         h("label.field", "Partitions", select(PARTITIONINGS, form.partitioning, (one) => (form.partitioning = one)))),
@@ -38,7 +40,7 @@ export function replayCard(scope, topic, asked, search) {
         h("label.field", "If the target is compacted or in use",
           select(ORDERINGS, form.ordering, (ordering) => (form.ordering = ordering))),
         h("button", { class: !steps.plan.data && "primary", "aria-disabled": hasNoRecords ? "true" : null }, "Plan"))),
-    hasNoRecords && note("plain", INVITATION),
+    hasNoRecords && note("plain", asked.unevaluated ? ONLY_MATCHES : INVITATION),
     plannerOutcome(steps, "Start replay", { figures, caveat: search?.range?.grows && note("plain", GROWS) })));
 }
 

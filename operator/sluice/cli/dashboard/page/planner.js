@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { planLines, replayAddress } from "./replays.js";
 import { changing, remember, send } from "./state.js";
-import { button, copyButton, note, notes, visibleLines } from "./widgets.js";
+import { button, copyButton, failure, notes, visibleLines } from "./widgets.js";
 
 /** A name for a ReplayJob, from `stem` and the present time. */
 export function suggestName(stem) {
@@ -39,7 +39,7 @@ export function planner(path, request, ready = true) {
 export const plannerOutcome = ({ submitted, manifest, plan, start, begin }, label, { figures, caveat, off }) => [
   (submitted || manifest.busy || plan.busy) &&
     h("p.loading.soft", { role: "status" }, "The operator is planning a dry run…"),
-  [manifest, plan, start].map(({ error }) => error && note("bad", error.message)),
+  [manifest, plan, start].map(({ error }) => failure(error)),
   plan.data && [figures(plan.data), planLines(plan.data, true), notes(plan.data.notes)],
   manifest.data && [
     caveat,

@@ -2,10 +2,12 @@
 
 import { h } from "./dom.js";
 import { changing, redraw } from "./state.js";
-import { clock, copyButton, counted, note, pill, table, visible, visibleLines } from "./widgets.js";
+import { clock, copyButton, counted, isNarrow, note, pill, sentence, table, visible, visibleLines } from "./widgets.js";
 
 const TOKENS = /("(?:[^"\\]|\\.)*"?:?|[^\s"{}[\],:]+|\{\}|\[\]|[{}[\],])/;
 const LONGEST = 20_000;
+const LETTER = 7.4; // pixels of a letter in `code`, in the widest of the usual fonts
+const timeOf = (record) => (record.time ? clock(record.time) : String(record.timestamp ?? "no time"));
 const placeOf = (record) => `${record.partition}:${record.offset}`;
 
 /** JSON is coloured and indented as text, since parsing it would round its numbers. */
@@ -39,20 +41,34 @@ function opener(record, state) {
     redraw();
     requestAnimationFrame(() => document.querySelector(".detail h2")?.scrollIntoView({ block: "nearest" }));
   };
-  const time = record.time ? clock(record.time) : (record.timestamp ?? "no time");
-  return h("button.open", { "aria-expanded": String(isOpen), onclick }, time);
+  return h("button.open", { "aria-expanded": String(isOpen), "aria-label": timeOf(record), onclick },
+    h("code", isNarrow() && record.time ? timeOf(record).slice(11, 19) : timeOf(record)));
 }
 
-export const recordTable = (records, state) => h(".records", table("Records", [
-  { title: "Time (UTC)", width: "182px", cell: (record) => opener(record, state) },
-  { title: "Partition:offset", width: "100px", cell: placeOf },
-  { title: "Key", width: "minmax(70px, 1fr)", cell: (record) => h("code", content(record, "key")) },
-  { title: "Value", width: "minmax(200px, 6fr)", cell: (record) => [
-    record.deadLetter && [pill("bad", "dead letter"), " "],
-    record.valueNote && [pill("warn", "doesn't fit schema"), " "],
-    h("code", content(record, "value")),
-  ] },
-], records, placeOf));
+/** Columns are in a font of fixed width, so their texts' lengths say how wide they have to be. */
+export function recordTable(records, state) {
+  const fitting = (length, least, most = Infinity) =>
+    `${Math.ceil(LETTER * Math.min(most, Math.max(least, ...records.map(length))))}px`;
+  const headersLength = ({ headers }) =>
+    headers.reduce((sum, { name, value }) => sum + name.length + (value?.length ?? 4) + 3, 0);
+  const headers = (record) => h("code", record.headers.slice(0, 8).map((one, index) =>
+    [index > 0 && ", ", h("span.json-name", `${visible(one.name)}=`), content(one, "value")]));
+  return h(".records", table("Records", [
+    { title: isNarrow() ? "UTC" : "Time (UTC)", width: fitting((record) => timeOf(record).length, 10), narrow: "70px",
+      cell: (record) => opener(record, state) },
+    { title: "Partition:offset", width: fitting((record) => placeOf(record).length, 16),
+      cell: (record) => h("code", placeOf(record)) },
+    { title: "Key", width: `minmax(40px, ${fitting(({ key }) => (key?.length ?? 2) + 2, 5, 20)})`,
+      cell: (record) => h("code", content(record, "key")) },
+    records.some((record) => record.headers.length) &&
+      { title: "Headers", width: `minmax(60px, ${fitting(headersLength, 8, 24)})`, cell: headers },
+    { title: "Value", width: "minmax(200px, 1fr)", narrow: "minmax(0, 1fr)", cell: (record) => [
+      record.deadLetter && [pill("bad", "dead letter"), " "],
+      record.valueNote && [pill("warn", "doesn't fit schema"), " "],
+      h("code", content(record, "value")),
+    ] },
+  ], records, placeOf));
+}
 
 export function recordDetail(state) {
   const record = state.open, letter = record.deadLetter;
@@ -60,13 +76,14 @@ export function recordDetail(state) {
   const part = (name, title) => {
     const [form, id, misfit] = ["Form", "SchemaId", "Note"].map((end) => record[name + end]);
     const caption = `${title}: ${form}${id == null ? "" : `, schema ${id}`}`;
-    return [block(caption, content(record, name, true)), misfit && note("warn", visible(misfit))];
+    return [block(caption, content(record, name, true)), misfit && note("warn", visible(sentence(misfit)))];
   };
   const header = (one) => h("div", h("span.json-name", `${visible(one.name)}: `), content(one, "value", true));
   const origin = letter && `From ${letter.topic}, partition ${letter.partition ?? "?"}, offset ${letter.offset ?? "?"}`;
   return h("section.detail.padded", { "aria-label": "Record" },
     h(".row",
       h("h2.grow", `Partition ${record.partition}, offset ${record.offset}`),
+      h("code.soft", timeOf(record)),
       record.value != null && copyButton("Copy value", record.value),
       h("button", { onclick: changing(() => (state.open = null)) }, "Close")),
     letter && note("bad", visible(`${origin}: ${letter.reason ?? "no reason is given"}`)),

@@ -2,11 +2,12 @@
 
 import { h } from "./dom.js";
 import { address, changing, live, refresh, remember, send } from "./state.js";
-import { ago, card, copyButton, count, empty, facts, filtered, loaded, meter, note, notes, pill,
-  table, visibleLines } from "./widgets.js";
+import { objectAddress } from "./trouble.js";
+import { ago, button, card, clock, copyButton, count, crumbs, empty, facts, failure, filtered, isNarrow, loaded, meter,
+  note, notes, pill, sentence, table, visible, visibleLines } from "./widgets.js";
 
 const TONES = { Completed: "good", AlreadyCompleted: "good", Running: "info", AwaitingApproval: "warn",
-  Suspended: "warn", Failed: "bad", Rejected: "bad" };
+  Suspended: "warn", Failed: "bad", Refused: "bad", Rejected: "bad" };
 const toneOf = (replay) => TONES[replay.phase] ?? "plain";
 const phaseOf = (replay) => pill(toneOf(replay), replay.phase);
 export const awaitsApproval = (replay) => replay.phase === "AwaitingApproval";
@@ -14,7 +15,9 @@ export const replayAddress = (replay) => address(["replays", replay.namespace, r
 export const liveReplays = ({ namespace }) => live("replays", { namespace });
 
 export function replaysView(scope) {
-  return [h("h1", "Replays"), loaded(liveReplays(scope), (data) => {
+  const answer = liveReplays(scope);
+  const whose = answer.data && (answer.data.everywhere ? "All namespaces" : `Namespace ${scope.namespace}`);
+  return [h(".row", h("h1", "Replays"), h("span.end.soft", whose)), loaded(answer, (data) => {
     const all = data.replays.toSorted((a, b) => awaitsApproval(b) - awaitsApproval(a));
     const [tools, rows] =
       filtered("Filter replays", all, (one) => `${one.namespace}/${one.name} ${one.what} ${one.phase}`);
@@ -26,12 +29,12 @@ export function replaysView(scope) {
 }
 
 export const replayTable = (rows) => table("Replays", [
-  { title: "Name", width: "minmax(160px, 2fr)", sort: (one) => one.name,
+  { title: "Name", width: "minmax(160px, 2fr)", narrow: "minmax(0, 1fr)", sort: (one) => one.name,
     cell: (one) => h("a.open", { href: replayAddress(one) }, one.name) },
   { title: "Namespace", width: "minmax(90px, 1fr)", cell: (one) => one.namespace, sort: (one) => one.namespace },
   { title: "Mode", width: "110px", cell: (one) => one.mode },
   { title: "What", width: "minmax(160px, 3fr)", cell: (one) => one.what },
-  { title: "Phase", width: "140px", cell: phaseOf, sort: (one) => one.phase },
+  { title: "Phase", width: "140px", narrow: "138px", cell: phaseOf, sort: (one) => one.phase },
   { title: "Progress", width: "130px",
     cell: (one) => one.percent != null && meter(one.percent, toneOf(one), "Progress") },
   { title: "Records", width: "100px", number: true, cell: (one) => count(one.records) },
@@ -39,33 +42,37 @@ export const replayTable = (rows) => table("Replays", [
 ], rows, (one) => `${one.namespace}/${one.name}`);
 
 /** A plan in the sentences of `replay plan`. Warnings are never folded away. */
-export function planLines({ lines, planHash }, folded) {
-  const warns = (line) => /^(warning|the replay would fail):/.test(line);
-  const list = h("ul.lines.sentences", lines.filter((line) => !warns(line)).map((line) => h("li", line)));
-  return [folded ? h("details", h("summary", `Plan ${planHash} in full`), list) : list,
-    lines.filter(warns).map((line) => note("warn", line))];
+export function planLines({ lines, warnings, planHash }, folded) {
+  const list = h("ul.lines.sentences", lines.map((line) => line.startsWith(" ")
+    ? h("li.indented", { style: `--depth: ${line.search(/\S/) / 2}` }, visible(line.trim()))
+    : h("li", visible(sentence(line)))));
+  return [folded ? h("details", h("summary", `Plan ${planHash} in full`), list) : list, notes(warnings, "warn")];
 }
+
+const selectionList = ({ selection }) => h("dl.pairs.selected", { "aria-label": "Selection" },
+  selection.map(([label, text]) => [h("dt", visible(label)), h("dd", h("code", visibleLines(text)))]));
 
 /** The hash covers more than the sentences say, such as topics' ids and each partition's own times. */
 const planFields = ({ plan, rewind }) => h("details", h("summary", "All fields of the plan"),
   h("pre", { tabindex: 0 }, JSON.stringify(rewind ?? plan, (_, value) => value ?? undefined, 2)));
 
-function planTable({ plan, rewind }) {
-  const number = (title, value) =>
-    ({ title, width: "minmax(80px, 1fr)", number: true, cell: (row) => count(value(row)) });
+export function planTable({ plan, rewind }, hasLittleRoom = isNarrow()) {
+  const number = (title, value, narrow = "minmax(0, 1fr)") =>
+    ({ title, width: "minmax(80px, 1fr)", narrow, number: true, cell: (row) => count(value(row)) });
   const rows = rewind?.positions ?? plan.partitions;
   const span = (from, to) => (from == null ? null : BigInt(to) - BigInt(from));
-  return table("Partitions", [
-    rows[0]?.topic && { title: "Topic", width: "minmax(120px, 2fr)", cell: (row) => row.topic },
-    number("Partition", (row) => row.partition),
-    number("From offset", (row) => row.start ?? row.from),
-    number("To offset", (row) => row.end ?? row.to),
-    number("Offsets", (row) => span(row.start ?? row.from, row.end ?? row.to)),
-  ].filter(Boolean), rows, (row) => `${row.topic}/${row.partition}`);
+  return rows.length > 0 && table("Partitions", [
+    rows[0].topic ? { title: "Partition", width: "minmax(120px, 2fr)", narrow: "minmax(0, 1.3fr)",
+      cell: (row) => `${row.topic}-${row.partition}` } : number("Partition", (row) => row.partition, "62px"),
+    number(hasLittleRoom ? "From" : "From offset", (row) => row.start ?? row.from),
+    number(hasLittleRoom ? "To" : "To offset", (row) => row.end ?? row.to),
+    number("Offsets", (row) => span(row.start ?? row.from, row.end ?? row.to), null),
+  ], rows, (row) => `${row.topic}/${row.partition}`, hasLittleRoom);
 }
 
 export const replayView = (namespace, name) => [
-  h("h1", h("a.soft", { href: address(["replays"]) }, "Replays"), h("span.soft", " / "), name),
+  h(".row", crumbs("Replays", ["replays"], name),
+    h("a.end.small", { href: objectAddress({ kind: "ReplayJob", namespace, name }) }, "Events and advice")),
   loaded(live("replay", { namespace, name }, 1), replayCards),
 ];
 
@@ -79,33 +86,43 @@ function replayCards(replay) {
       "Requested by": replay.requestedBy, "Approved by": replay.approvedBy.join(", ") || null,
     }),
     percent != null && h(".row", meter(percent, toneOf(replay), "Progress"), `${percent} %`),
-    h("p.soft", { role: "status" }, [progress, !replay.over && message].filter(Boolean).join(" · ")),
-    outcome.error && note("bad", outcome.error.message));
-  const plan = !planHash ? empty("No plan", message) : [
-    h(".padded.stack.tight", planLines(replay), planFields(replay),
+    h("div.soft", { role: "status" },
+      [progress, !replay.over && message].map((text) => text && h("p", visible(sentence(text))))),
+    failure(outcome.error));
+  const plan = [
+    h(".padded.stack.tight", selectionList(replay), planLines(replay),
+      planHash ? planFields(replay) : h("p.soft", replay.over ? "There is no plan." : "There is no plan yet."),
       awaitsApproval(replay) && approval(replay, act, outcome)),
-    planTable(replay),
+    planHash && planTable(replay),
   ];
+  const made = planHash && h("span.end.soft.small", `Made ${clock((replay.rewind ?? replay.plan).plannedAt)} UTC`);
   return [
-    card("State", [phaseOf(replay), !replay.over && controls(replay, act)], state),
+    card("State", [phaseOf(replay), controls(replay, act)], state),
+    replay.problems.length > 0 && problemsCard(replay),
     h(".split",
-      card("Plan", h("code.soft", planHash), plan),
+      card("Plan", [h("code.soft", planHash), made], plan),
       card("Manifest", h(".end", copyButton("Copy manifest", manifest)),
         h(".padded", h("pre.yaml", { tabindex: 0 }, visibleLines(manifest))))),
   ];
 }
 
+/** The records for which the expression has no result, or compares different types. In an incident they matter most. */
+const problemsCard = ({ problems }) => card("Problems of the expression", null,
+  problems.map(({ cause, text, example }) => h(".finding.entry", { key: cause },
+    h("b", sentence(text)), h("p.small.soft", visible(sentence(`the first is at ${example}`))))));
+
 function controls(replay, act) {
-  const state = remember("controls", {});
-  const button = (label, onclick) => h("button", { onclick: changing(onclick) }, label);
-  if (state.asking) {
-    return h(".row.end", "Cancel for good? Copied records stay.",
-      button("Yes, cancel it", () => ((state.asking = false), act("cancel"))),
-      button("No", () => (state.asking = false)));
-  }
-  const suspended = replay.phase === "Suspended";
-  return h(".row.end", button(suspended ? "Resume" : "Suspend", () => act(suspended ? "resume" : "suspend")),
-    button("Cancel…", () => (state.asking = true)));
+  const state = remember("controls", {}), suspended = replay.phase === "Suspended";
+  if (replay.over && !replay.undoable) return null;
+  const [verb, label, question] = replay.over
+    ? ["undo", "Undo…", "Move the group back to where it was? Its consumers have to stop."]
+    : ["cancel", "Cancel…", `Cancel for good?${replay.mode === "Rewind" ? "" : " Copied records stay."}`];
+  const isAsking = state.asking === verb;
+  // The button that asks becomes "No", so the focus stays on it, and a double click confirms nothing.
+  return h(".row.end", isAsking && question,
+    isAsking && button(`Yes, ${verb} it`, () => ((state.asking = null), act(verb))),
+    !isAsking && !replay.over && button(suspended ? "Resume" : "Suspend", () => act(suspended ? "resume" : "suspend")),
+    button(isAsking ? "No" : label, () => (state.asking = isAsking ? null : verb)));
 }
 
 /** The button is for the plan that the person has read: one that changes under their eyes has to be taken up first. */

@@ -2,10 +2,12 @@
 
 import { h } from "./dom.js";
 import { recordDetail, recordTable } from "./records.js";
-import { changing, formInAddress, live, remember, stream } from "./state.js";
-import { button, card, checkbox, count, empty, field, input, loaded, meter, note, notes, select } from "./widgets.js";
+import { changing, formInAddress, live, remember, route, setQuery, stream } from "./state.js";
+import { button, card, checkbox, count, empty, failure, field, input, iso, loaded, meter, note, notes, select,
+  sentence, visible } from "./widgets.js";
 
-const FIELDS = ["from", "to", "key", "keyMatch", "header", "text", "where", "readToEnd"];
+const CONDITIONS = ["key", "header", "text", "where"];
+const FIELDS = ["from", "to", ...CONDITIONS, "keyMatch", "readToEnd", "unevaluated"];
 const KEY_MATCHES = [["", "Key is"], ["prefix", "Key begins with"], ["regex", "Key matches (RE2)"]];
 const searchState = () => remember("search", { round: 0 }); // each press of Search begins a round
 
@@ -18,6 +20,15 @@ export function searchInAddress(place) {
   return { asked, search: wanted ? stream(`search?round=${state.round}`, { ...place, ...asked }) : null };
 }
 
+/** What the timeline of a topic's page chooses: the range of the search. With a condition, its matches are marked. */
+export const searchChoice = (asked, search) => ({
+  from: asked.from && (search?.range?.from ?? asked.from),
+  to: asked.to && (search?.range?.to ?? asked.to),
+  matches: CONDITIONS.some((name) => asked[name]) ? search?.matchTimes : null,
+  choose: (from, to) => setQuery({ from: iso(from), to: iso(to) }, true),
+  clear: () => setQuery({ from: null, to: null }),
+});
+
 export function recordsCard(place, search) {
   const state = searchState(), newest = !search && live("newest", place), readAs = (search ?? newest.data)?.readAs;
   const showNewest = (data) => h("div", notes(data.notes), data.records.length
@@ -25,13 +36,15 @@ export function recordsCard(place, search) {
     : empty("No records", "New records appear here as they are written."));
   return card(search ? "Records" : "Newest records", readAs && h("span.end.soft.small", `as ${readAs}`),
     searchForm(state, search),
+    search && unevaluatedChoice(search.progress?.unjudgedCauses ?? {}),
     search ? results(search, state) : loaded(newest, showNewest),
     state.open && recordDetail(state));
 }
 
 /** A field counts as soon as it is left, so a replay never has another selection than the form shows. */
 function searchForm(state, search) {
-  const { draft, apply } = formInAddress(FIELDS), onchange = () => apply();
+  const { draft, apply: applyAll } = formInAddress(FIELDS), onchange = () => apply();
+  const apply = (change) => applyAll({ unevaluated: draft.where && draft.unevaluated, ...change });
   const text = (label, name, placeholder, wide) => field(label, draft, name, { placeholder, wide, onchange });
   const onsubmit = changing((event) => (event.preventDefault(), state.round++, apply()));
   const clear = () => ((state.round = 0), apply(Object.fromEntries(FIELDS.map((name) => [name, ""]))));
@@ -51,26 +64,40 @@ function searchForm(state, search) {
       h("button", "Search")));
 }
 
+/** Buttons that list the records for which the expression has no result, in place of the matches, and go back. */
+function unevaluatedChoice(causes) {
+  const { unevaluated } = route.query;
+  const show = (label, cause) => button(label, () => setQuery({ unevaluated: cause }, true), { class: "slim" });
+  if (unevaluated) {
+    return h(".row.progress.small", show("Show the matches", null),
+      `These are the records for which the expression can't be evaluated (${unevaluated}).`);
+  }
+  return Object.keys(causes).length > 0 && h(".row.progress.small", "List the records that can't be evaluated:",
+    Object.entries(causes).map(([cause, records]) => show(`${cause} (${count(records)})`, cause)));
+}
+
 function results(search, state) {
   const { progress, records, error, ended, abort } = search, brokeOff = ended && !progress?.ended;
   const share = progress?.offsetsInRange ? progress.offsetsRead / progress.offsetsInRange : progress ? 1 : 0;
+  const foundNothing = progress?.ended && !records.length;
   if (search.sorted?.length !== records.length) search.sorted = records.toSorted((a, b) => a.timestamp - b.timestamp);
   return [
     (progress || !ended) && h(".row.progress",
-      h("span.small", { role: "status" }, search.summary ?? "Finding the range…"),
+      h("span.small", { role: "status" }, sentence(search.summary ?? "finding the range…")),
       meter(100 * share, brokeOff || progress?.gaps.length ? "warn" : "info", "Range read"),
       !ended && h("button.quiet", { onclick: () => abort.abort() }, "Stop")),
     brokeOff && (abort.signal.aborted
       ? note("warn", "You stopped the search, and the range may have more matches.")
-      : note("bad", error?.message ?? "The search broke off: search again.")),
-    progress?.gaps.map((text) => note("warn", text)),
-    notes(search.notes),
-    progress?.ended && search.times && note("plain", search.times),
-    records.length
-      ? recordTable(search.sorted, state)
-      : progress?.ended && empty("No record found",
-        progress.complete ? "Widen the range, or leave out a condition." : "The search is incomplete, as said above."),
-    progress?.matches > records.length &&
-      note("plain", `Shown: ${count(records.length)}, as they were found partition by partition. A replay takes all.`),
+      : failure(error ?? { message: "the search broke off: search again" })),
+    notes(progress?.gaps, "warn"),
+    !foundNothing && notes(search.notes),
+    progress?.ended && search.times && notes([search.times]),
+    records.length > 0 && recordTable(search.sorted, state),
+    foundNothing && h(".empty", h("h2", "No record found"), search.notes.map((text) => h("p", visible(sentence(text)))),
+      !progress.complete ? h("p", "The search is incomplete, so the range may have matches.")
+        : !search.notes.length && h("p", "Widen the range, or leave out a condition.")),
+    progress?.matches > records.length && note("plain",
+      `The table has the first ${count(records.length)} that were found, partition by partition.`,
+      search.replay && " A replay takes all."),
   ];
 }

@@ -25,7 +25,7 @@ function readAddress() {
     refresh();
   }
   const [path, query] = location.hash.slice(2).split("?");
-  const names = path.split("/").filter(Boolean), values = Object.fromEntries(new URLSearchParams(query));
+  const names = path.split("/").filter(Boolean).map(decode), values = Object.fromEntries(new URLSearchParams(query));
   const place = (parts, { namespace, cluster }) => String([parts, namespace, cluster]);
   if (place(names, values) !== place(route.path, route.query)) {
     local = new Map();
@@ -33,6 +33,14 @@ function readAddress() {
   }
   Object.assign(route, { path: names, query: values });
   redraw();
+}
+
+function decode(name) {
+  try {
+    return decodeURIComponent(name);
+  } catch {
+    return name; // typed by hand, with a % that stands for itself
+  }
 }
 
 const encode = (values) => new URLSearchParams(Object.entries(values).filter(([, value]) => value || value === 0));

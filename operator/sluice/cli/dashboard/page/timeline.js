@@ -1,9 +1,10 @@
-// A topic's offsets over time, with groups, snapshots and replays beneath them. Dragging or keys select a range.
+// A topic's offsets over time, with a search's matches in them, and groups, snapshots and replays beneath them.
+// Dragging or keys select a range; on a group's page, one time.
 
 import { h } from "./dom.js";
 import { remarks } from "./listings.js";
 import { changing, live, remember, route, setQuery } from "./state.js";
-import { button, card, clock, counted, duration, empty, iso, loaded } from "./widgets.js";
+import { button, card, clock, count, counted, duration, empty, iso, loaded } from "./widgets.js";
 
 const DAY = 86_400_000;
 const LANES = {
@@ -14,29 +15,38 @@ const TICK_SECONDS = [1, 5, 15, 30, 60, 300, 900, 1800, 3600, 10800, 21600, 4320
 const key = (name) => h("kbd", name);
 const HINT = ["Drag to select a range, or press ", key("Shift"), " with ", key("←"), " ", key("→"), ". ",
   key("+"), " ", key("-"), " zoom, ", key("Esc"), " clears."];
+const REWIND_HINT = ["Click the time to rewind to, or press ", key("←"), " ", key("→"), " and ", key("Enter"), ". ",
+  key("+"), " ", key("-"), " zoom, ", key("Esc"), " clears."];
 const pageWidth = () => Math.min(innerWidth, 1560);
 const instant = (text) => (/^\d{4}-\d\d-\d\d($|T.*(Z|[+-]\d\d:\d\d)$)/.test(text ?? "") ? Date.parse(text) : NaN);
 
-/** `searched`: the range of the present search, as the server has understood it. */
-export function timelineCard(place, searched) {
-  const { start, end, last, from, to } = route.query;
-  const state = remember("timeline", { buckets: innerWidth < 900 ? 70 : 200 });
-  const answer = live("timeline", { ...place, start, end, last, buckets: state.buckets }, 5);
+/**
+ * `choice` is { from, to, matches, choose, clear }: the selection as text, the times of its matches, and how to change
+ * it. With a `group`, one time is chosen, and other groups aren't drawn. `subject` stands behind the card's title.
+ */
+export function timelineCard(place, choice, subject) {
+  const { start, end, last } = route.query, { from, to } = choice;
+  const state = remember("timeline", {});
+  const answer = live("timeline", { ...place, start, end, last, buckets: innerWidth < 900 ? 70 : 200 }, 5);
   // While another part loads, the last one stays, so that the plot keeps the focus.
   const data = (state.data = answer.data ?? (answer.error ? null : state.data));
   const show = (values) =>
     ((state.at = state.anchor = null), setQuery({ start: null, end: null, last: null, ...values }, true));
   const [first, final] = [data?.start, data?.end].map(Date.parse);
-  const chosen = (from || to) &&
-    [from ? instant(searched?.from ?? from) : first, to ? instant(searched?.to ?? to) : final];
+  const chosen = (from || to) && [from ? instant(from) : first, to ? instant(to) : final];
   const range = chosen && chosen[0] < chosen[1] ? chosen : null;
   const around = ([a, b], margin) =>
     show({ start: Math.max(1, Math.round(a - (b - a) * margin)), end: Math.round(b + (b - a) * margin) });
-  const zoom = { in: () => range && around(range, 0.25), out: () => first < final && around([first, final], 1.5) };
+  const zoom = {
+    in: () => range && (choice.group ? around([range[0] - (final - first) / 8, range[0] + (final - first) / 8], 0)
+      : around(range, 0.25)),
+    out: () => first < final && around([first, final], 1.5),
+  };
   const preset = (label, span) => h("button.quiet", {
     onclick: () => show({ last: span }), "aria-pressed": String(!start && Number(last ?? 0) === (span ?? 0)),
   }, label);
   const tools = [
+    subject,
     data?.bucketMs && h("span.soft.small",
       `${counted(data.offsets, "offset")} · ${duration(data.bucketMs / 1000)} a bar · UTC · as ${data.readAs}`),
     h(".row.end",
@@ -46,7 +56,7 @@ export function timelineCard(place, searched) {
   ];
   return card("Timeline", tools, loaded({ ...answer, data }, () => h("div", { class: !answer.data && "stale" },
     data.buckets.length
-      ? chart(data, state, range, zoom)
+      ? chart(data, state, range, zoom, choice)
       : empty("No records to draw", "The timeline appears with the topic's first record that has a timestamp."),
     timelineNotes(data))));
 }
@@ -57,7 +67,20 @@ function timelineNotes({ notes, complete }) {
   return list && complete ? h("details.remarks", h("summary", summary), list) : list;
 }
 
-function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom) {
+/**
+ * The matches in each bar, and whether these numbers are exact. They aren't if the server's cells are wider than the
+ * bars, after zooming into a long search: then each bar of a cell with matches is only marked.
+ */
+function countMatches({ cellMs, cells }, first, bucketMs, bars) {
+  const counts = Array(bars).fill(0), isExact = bucketMs % cellMs === 0;
+  for (const [start, records] of cells) {
+    const last = Math.min(bars - 1, Math.floor((start + cellMs - 1 - first) / bucketMs));
+    for (let bar = Math.max(0, Math.floor((start - first) / bucketMs)); bar <= last; bar++) counts[bar] += records;
+  }
+  return { counts, isExact };
+}
+
+function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom, choice) {
   const first = Date.parse(start), final = Date.parse(end), edge = (index) => first + index * bucketMs;
   const x = (time) => Math.max(0, Math.min(100, (100 * (time - first)) / (final - first)));
   const between = (a, b) => `left: ${x(a)}%; width: ${x(b) - x(a)}%`;
@@ -66,37 +89,43 @@ function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom) {
   const indexOf = (time) => within(Math.floor((time - first) / bucketMs));
   const spanned = () =>
     [edge(indexOf(Math.min(state.anchor, state.at))), edge(indexOf(Math.max(state.anchor, state.at)) + 1)];
-  const choose = ([from, to]) => ((state.anchor = null), setQuery({ from: iso(from), to: iso(to) }, true));
+  const choose = ([from, to]) => ((state.anchor = null), choice.choose(from, to));
+  const matches = choice.matches && countMatches(choice.matches, first, bucketMs, buckets.length);
+  const matchesIn = (index) => !matches?.counts[index] ? ""
+    : ` · ${matches.isExact ? `${count(matches.counts[index])} found` : "matches near this time"}`;
   const point = ({ currentTarget, clientX }) => {
     const { left, width } = currentTarget.getBoundingClientRect();
     state.at = edge(within(Math.floor(((clientX - left) / width) * buckets.length)));
+    if (choice.group && state.anchor != null) state.anchor = state.at;
   };
   const onkeydown = changing((event) => {
     const step = { ArrowLeft: -1, ArrowRight: 1, PageUp: -10, PageDown: 10, Home: -Infinity, End: Infinity }[event.key];
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     state.at ??= range?.[0] ?? first;
     if (step) {
-      state.anchor = event.shiftKey ? (state.anchor ?? state.at) : null;
+      state.anchor = event.shiftKey && !choice.group ? (state.anchor ?? state.at) : null;
       state.at = edge(within(indexOf(state.at) + step));
     } else if (event.key === "Enter") (state.anchor ??= state.at), choose(spanned());
-    else if (event.key === "Escape") (state.anchor = null), setQuery({ from: null, to: null });
+    else if (event.key === "Escape") (state.anchor = null), choice.clear();
     else if (event.key === "+" || event.key === "-") zoom[event.key === "+" ? "in" : "out"]();
     else return;
     event.preventDefault();
   });
-  const selected = state.anchor != null ? spanned() : range, at = state.at == null ? null : indexOf(state.at);
+  const isDragging = state.anchor != null && !choice.group;
+  const selected = isDragging ? spanned() : range, at = state.at == null ? null : indexOf(state.at);
   const most = Math.max(2, ...buckets.map((bucket) => bucket.offsets)), unit = 10 ** Math.floor(Math.log10(most));
   const top = [1, 1.2, 1.6, 2, 2.4, 3, 4, 5, 6, 8, 10].map((step) => step * unit).find((n) => n >= most && n % 2 === 0);
-  const said = at != null && (state.anchor != null ? selected.map(clock).join(" to ")
-    : `${clock(edge(at))} · ${counted(buckets[at].offsets, "offset")}`);
+  const said = at != null && (isDragging ? selected.map(clock).join(" to ")
+    : `${clock(edge(at))} · ${counted(buckets[at].offsets, "offset")}${matchesIn(at)}`);
+  const isDrawn = (mark) => !choice.group || mark.kind !== "group" || mark.name === choice.group;
   return h(".timeline",
     h(".plot", {
-      tabindex: 0, role: "slider", "aria-label": "Range of time", "aria-valuemax": buckets.length - 1,
-      "aria-valuenow": at ?? 0, "aria-valuetext": said, onkeydown,
+      tabindex: 0, role: "slider", "aria-label": choice.group ? "Time to rewind to" : "Range of time",
+      "aria-valuemax": buckets.length - 1, "aria-valuenow": at ?? 0, "aria-valuetext": said, onkeydown,
       onpointerdown: changing((event) => event.button ||
         (event.currentTarget.setPointerCapture(event.pointerId), point(event), (state.anchor = state.at))),
       onpointermove: changing(point),
-      onpointerup: () => state.anchor != null && choose(spanned()),
+      onpointerup: changing(() => state.anchor != null && choose(spanned())),
       onkeyup: (event) => event.key === "Shift" && state.anchor != null && choose(spanned()),
       onpointerleave: changing(() => (state.at = state.anchor = null)),
       onblur: changing(() => (state.at = state.anchor = null)),
@@ -109,11 +138,15 @@ function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom) {
     buckets.map(({ offsets }, index) => h(".bar", {
       class: selected && edge(index + 1) > selected[0] && edge(index) < selected[1] && "chosen",
       style: `height: ${offsets ? `max(2px, ${(100 * offsets) / top}%)` : 0}`,
-    }))),
+    }, matches?.counts[index] > 0 && h(".match", {
+      style: `height: max(4px, ${matches.isExact ? 100 * Math.min(1, matches.counts[index] / offsets) : 0}%)`,
+    })))),
     h(".axis", ticks(first, final).map(([time, label]) =>
       x(time) < 98 && h("span", { style: `left: ${x(time)}%` }, label))),
-    Object.keys(LANES).map((kind) => lanes(kind, marks.filter((mark) => mark.kind === kind), x, state)),
-    h("p.hint", state.mark ?? HINT));
+    Object.keys(LANES).map((kind) =>
+      lanes(kind, marks.filter((mark) => mark.kind === kind && isDrawn(mark)), x, state)),
+    h("p.hint.row", h("span", { class: !state.mark && "roomy" }, state.mark ?? (choice.group ? REWIND_HINT : HINT)),
+      choice.matches?.cells.length > 0 && h("span.end.legend", "Found by the search")));
 }
 
 /** Round times with their labels. The first, and each midnight, has the date. */

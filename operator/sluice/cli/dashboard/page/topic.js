@@ -1,24 +1,35 @@
-// One topic: its timeline, the records of a range, the replay of these records, and who uses the topic.
+// One topic: its timeline, the records of a range, the replay of these records, and below them all else about it.
 
 import { h } from "./dom.js";
-import { groupTable, remarks, topicState } from "./listings.js";
+import { figure, groupTable, remarks, topicState } from "./listings.js";
 import { replayCard } from "./new-replay.js";
-import { recordsCard, searchInAddress } from "./search.js";
-import { address, live } from "./state.js";
+import { recordsCard, searchChoice, searchInAddress } from "./search.js";
+import { live } from "./state.js";
 import { timelineCard } from "./timeline.js";
-import { bytes, card, counted, loaded, note, pill } from "./widgets.js";
+import { objectAddress, troubleNotes } from "./trouble.js";
+import { bytes, card, counted, crumbs, duration, facts, loaded, notes, pill, table,
+  visibleLines } from "./widgets.js";
+
+const USUAL_SETTINGS = [
+  "cleanup.policy", "retention.ms", "retention.bytes", "min.insync.replicas", "max.message.bytes",
+];
 
 export function topicView(scope, topic) {
   const place = { ...scope, topic }, details = live("topic", place, 10), row = details.data?.topic;
   const { asked, search } = searchInAddress(place);
   return [
-    h(".row",
-      h("h1", h("a.soft", { href: address(["topics"]) }, "Topics"), h("span.soft", " / "), topic),
-      row && [topicState(row), h("span.end.soft", summary(details.data))]),
-    row?.object?.troubles.map(({ message }) => note("warn", message)),
-    timelineCard(place, search?.range),
+    h(".row", crumbs("Topics", ["topics"], topic),
+      row && [topicState(row), h("span.end.soft", summary(details.data))],
+      row?.object && h("a.small", { href: objectAddress(row.object) }, "Events and manifest")),
+    troubleNotes(row?.object),
+    timelineCard(place, searchChoice(asked, search)),
     h(".split", recordsCard(place, search), replayCard(scope, topic, asked, search)),
-    loaded(details, (data) => [h(".split", groupsCard(data), accessCard(data)), remarks(data)]),
+    loaded(details, (data) => [
+      h(".split",
+        h(".stack", groupsCard(data), partitionsCard(data), data.schema && schemaCard(place, data.schema)),
+        h(".stack", settingsCard(data), accessCard(data))),
+      remarks(data),
+    ]),
   ];
 }
 
@@ -30,9 +41,68 @@ const summary = ({ topic, schema }) => [
   schema && schema.format + (schema.version ? ` version ${schema.version}` : ""),
 ].filter(Boolean).join(" · ");
 
+const unknown = (what) => h("p.padded.soft", `The ${what} are unknown. The notes at the end of the page say why.`);
+
 function groupsCard({ groups }) {
   const rows = groups.filter((group) => !group.internal);
-  return card("Groups", null, rows.length ? groupTable(rows) : h("p.padded.soft", "No group in sight reads it."));
+  return card("Groups", null,
+    rows.length ? groupTable(rows) : h("p.padded.soft", "No group that you can see reads this topic."));
+}
+
+function partitionsCard({ topic, partitions }) {
+  const number = (title, width, value, narrow, format) => ({ ...figure(title, width, value, format), narrow });
+  const offsets = ({ start, end }) => (start == null || end == null ? null : BigInt(end) - BigInt(start));
+  const state = ({ leader, replicas, inSync }) => leader == null ? pill("bad", "Offline")
+    : inSync.length < replicas.length ? pill("warn", `${inSync.length} of ${replicas.length} in sync`)
+      : pill("good", "In sync");
+  const replicas = ({ replicas, inSync }) =>
+    replicas.map((id) => (inSync.includes(id) ? id : `${id} (behind)`)).join(", ");
+  if (!partitions) {
+    return card("Partitions", null,
+      topic.inKafka === false ? h("p.padded.soft", "Kafka doesn't have this topic.") : unknown("partitions"));
+  }
+  return card("Partitions", null, h(".short", table("Partitions", [
+    number("Partition", "72px", (part) => part.partition, "62px"),
+    { title: "State", width: "130px", narrow: "120px", cell: state, sort: (part) => part.inSync.length },
+    number("Leader", "60px", (part) => part.leader),
+    { title: "Replicas", width: "minmax(90px, 1fr)", cell: replicas },
+    number("First offset", "minmax(90px, 1fr)", (part) => part.start),
+    number("End offset", "minmax(90px, 1fr)", (part) => part.end),
+    number("Offsets", "minmax(80px, 1fr)", offsets, "1fr"),
+    number("Size", "80px", (part) => part.bytes, null, bytes),
+  ], partitions, (part) => part.partition)));
+}
+
+/** A number of milliseconds or bytes in a unit that people read. */
+function explain(name, value) {
+  if (/^retention\.(ms|bytes)$/.test(name) && value === "-1") return "no limit";
+  if (!/^\d{4,15}$/.test(value)) return null;
+  return name.endsWith(".ms") ? duration(value / 1000) : name.endsWith(".bytes") ? bytes(Number(value)) : null;
+}
+
+function settingsCard({ topic, settings }) {
+  if (!settings?.length) return topic.inKafka !== false && card("Settings", null, unknown("settings"));
+  const list = (rows) => h("ul.lines.settings", rows.map(({ name, value, own }) => h("li",
+    h("span", { class: !own && "soft" }, name),
+    h(own ? "b" : "span", value || "–", explain(name, value) && h("span.soft", ` (${explain(name, value)})`)))));
+  const matters = (one) => one.own || USUAL_SETTINGS.includes(one.name);
+  const others = settings.filter((one) => !matters(one));
+  return card("Settings", h("span.end.soft.small", h("b", "Bold"), ": set on the topic"),
+    h(".padded.stack.tight", list(settings.filter(matters)),
+      others.length > 0 && h("details", h("summary", `${counted(others.length, "more default")}`), list(others))));
+}
+
+function schemaCard(place, { format, subject, version, id }) {
+  const text = (source) => h("pre", { tabindex: 0 }, visibleLines(source));
+  const texts = ({ definition, imports }) =>
+    [text(definition), imports.map(([name, source]) => h("details", h("summary", `Import ${name}`), text(source)))];
+  const title = (one) =>
+    [one.version == null ? "Other version" : `Version ${one.version}`, one.id != null && `, id ${one.id}`];
+  return card("Schema", null, h(".padded.stack.tight",
+    facts({ Format: format, Subject: subject, Version: version, Id: id }),
+    loaded(live("schema", place, 60), ({ versions: [current, ...others], notes: said }) => h(".stack.tight",
+      notes(said), current && texts(current),
+      others.map((one) => h("details", h("summary", title(one)), h(".stack.tight", texts(one))))))));
 }
 
 function accessCard({ access }) {
@@ -40,5 +110,5 @@ function accessCard({ access }) {
   const line = ({ user, principal, read, write }) =>
     h("li.row", h("span.grow", user ?? principal), right("read", read), right("write", write));
   return card("Who may read and write", null,
-    h("ul.lines.padded", access.length ? access.map(line) : h("li.soft", "No ACL in sight allows it.")));
+    h("ul.lines.padded", access.length ? access.map(line) : h("li.soft", "No ACL that you can see allows either.")));
 }

@@ -1,7 +1,10 @@
 // Parts that all views are built of, and the formats of numbers and times.
 
 import { h } from "./dom.js";
-import { changing, redraw, remember } from "./state.js";
+import { address, changing, redraw, remember, route } from "./state.js";
+
+/** Whether the screen is as narrow as a phone's. style.css has the same limit. */
+export const isNarrow = () => innerWidth < 700;
 
 /** Large integers arrive as strings, so that no digit is lost. Unknown is a dash, never 0. */
 export const count = (number) => (number == null ? "–" : BigInt(number).toLocaleString("en-US"));
@@ -32,9 +35,23 @@ export const visible = (text) =>
   text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
 export const visibleLines = (text) => text.split("\n").map(visible).join("\n");
 
+/**
+ * A message as a sentence. Sluice's messages begin in lower case and have no full stop, since others are built of them.
+ * A name at the start keeps its case, and a command or an expression at the end gets no full stop, so it can be copied.
+ */
+export function sentence(text) {
+  const word = text.match(/^[a-z]+(?=[,:]? )/)?.[0];
+  const isName = !word || word === "kubectl" || word === route.path.slice(1).at(-1);
+  const hasEnd = /[.!?:…]$/.test(text) || /kubectl |\bvalue[.[]/.test(text.split(". ").at(-1));
+  return (isName ? text : text[0].toUpperCase() + text.slice(1)) + (hasEnd ? "" : ".");
+}
+
+export const crumbs = (section, path, name) =>
+  h("h1", h("a.soft", { href: address(path) }, section), h("span.soft", " / "), name);
 export const pill = (tone, text) => h(`span.pill.${tone}`, text);
 export const note = (tone, ...text) => h(`p.note.${tone}`, { role: tone === "bad" ? "alert" : null }, text);
-export const notes = (texts = []) => texts.map((text) => note("plain", text));
+export const notes = (texts = [], tone = "plain") => texts.map((text) => note(tone, visibleLines(sentence(text))));
+export const failure = (error) => error && note("bad", visibleLines(sentence(error.message)));
 export const empty = (title, ...text) => h(".empty", h("h2", title), h("p", text));
 export const card = (title, tools, ...body) =>
   h("section.card", { "aria-label": title }, h("header.row", h("h2", title), tools), body);
@@ -48,8 +65,8 @@ export const readiness = (ready, reason) =>
 
 /** A button that keeps the focus while it is `off`, which one with the attribute `disabled` would lose. */
 export const button = (label, onclick, { off, ...more } = {}) =>
-  h("button", { type: "button", onclick: off ? null : changing(onclick), "aria-disabled": off ? "true" : null, ...more },
-    label);
+  h("button", { type: "button", onclick: off ? null : changing(onclick), "aria-disabled": off ? "true" : null,
+    ...more }, label);
 
 /** An input for `values[name]`. */
 export const input = (values, name, more) => h("input", {
@@ -79,19 +96,24 @@ export function copyButton(label, text) {
 /** The view of a live answer, or that it is loading, forbidden or failing. Old data stay, and are marked. */
 export function loaded({ data, error, at, overdue }, view) {
   if (data) {
-    const why = error?.message ?? (overdue && at && "The next answer is overdue.");
+    const why = error ? sentence(error.message) : (overdue && at && "The next answer is overdue.");
     const since = why && note(error ? "bad" : "warn", h("b", `Not live${at ? `: as of ${ago(at)}` : ""}. `), why);
     return [since, h(".stack", { key: "data", class: why && "stale" }, view(data))];
   }
   if (!error) return h(".empty.loading.soft", { role: "status" }, overdue ? "Still waiting…" : "Loading…");
   const title = error.status === 403 ? "You may not see this" : "This can't be shown";
-  return h(".card", { role: "alert" }, empty(title, error.message));
+  return h(".card", { role: "alert" }, empty(title, sentence(error.message)));
 }
 
 const ROW = 36, SPARE = 12;
 
-/** A table that has only the rows in sight. A column is { title, width, cell, number, sort }. */
-export function table(name, columns, rows, keyOf) {
+/**
+ * A table that has only the rows in sight. A column is { title, width, narrow, cell, number, sort }, or false. Where
+ * there is little room, the table has only the columns with a `narrow` width.
+ */
+export function table(name, allColumns, rows, keyOf, hasLittleRoom = isNarrow()) {
+  const widthOf = (column) => (hasLittleRoom ? column.narrow : column.width);
+  const columns = allColumns.filter((column) => column && widthOf(column));
   const state = remember(`table ${name}`, { top: 0 });
   const by = columns.find((column) => column.title === state.by)?.sort;
   if (by) rows = rows.toSorted((a, b) =>
@@ -110,7 +132,7 @@ export function table(name, columns, rows, keyOf) {
   if (!document.querySelector(`.table[aria-label="${name}"]`) && state.top) (state.top = 0), redraw();
   return h(".table", {
     key: name, role: "table", "aria-label": name, "aria-rowcount": rows.length + 1, onkeydown: moveInTable,
-    style: `--columns: ${columns.map((column) => column.width).join(" ")}`,
+    style: `--columns: ${columns.map(widthOf).join(" ")}`, class: hasLittleRoom && "compact",
     onscroll: changing((event) => (state.top = event.target.scrollTop)),
   },
   h(".tr.head", { role: "row" }, columns.map(heading)),

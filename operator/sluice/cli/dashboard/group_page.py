@@ -1,0 +1,53 @@
+"""The data of a group's page: what ``group show`` has, with the group's object and its topics."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from sluice.api.base import API_VERSION
+from sluice.api.group_lag import LagReport, MembershipStatus, StuckPartition
+from sluice.api.objects import Key
+from sluice.browse.listings import describe_group_by_id
+from sluice.browse.session import KafkaSession
+from sluice.kube.client import Kube
+from sluice.plan.browse.group_views import LetterCount, name_letter_topic
+from sluice.plan.browse.object_views import ObjectSummary, SourcedView, summarise_object
+
+
+@dataclass(frozen=True)
+class GroupPage(SourcedView):
+    """A group. ``lag_report`` is None if its offsets are unknown. Only the operator finds ``stuck`` partitions."""
+
+    object: ObjectSummary | None
+    topics: tuple[str, ...]
+    membership: MembershipStatus | None
+    lag_report: LagReport | None
+    stuck: tuple[StuckPartition, ...]
+    dead_letters: LetterCount | None
+
+
+async def read_group_page(
+    kube: Kube, session: KafkaSession | None, namespace: str, cluster: Key, name: str
+) -> GroupPage:
+    """The page of the group that has this id in Kafka.
+
+    Raises:
+        BrowseError: it has no ConsumerGroup, and Kafka doesn't show it.
+    """
+    group = await describe_group_by_id(kube, session, namespace, cluster, name)
+    body = await kube.get(API_VERSION, *group.resource.key) if group.resource else None
+    measured = group.lag_report.partitions if group.lag_report else ()
+    letters = name_letter_topic(body)
+    return GroupPage(
+        None if body is None else summarise_object(body, datetime.now(UTC)),
+        tuple(sorted({*(body["spec"]["topics"] if body else ()), *(part.topic for part in measured)})),
+        group.membership,
+        group.lag_report,
+        tuple(group.resource.status.stuck) if group.resource else (),
+        None if letters is None else LetterCount(letters, group.waiting_letters),
+        cluster=group.cluster,
+        seen_by=group.seen_by,
+        complete=group.complete,
+        notes=group.notes,
+    )

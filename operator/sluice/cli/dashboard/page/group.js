@@ -1,0 +1,97 @@
+// One group: its lag in each partition, its members, and a Rewind to a time of a topic's timeline.
+
+import { h } from "./dom.js";
+import { groupState, remarks, seenBy, topicLink } from "./listings.js";
+import { rewindCard, rewindChoice } from "./new-rewind.js";
+import { live, remember } from "./state.js";
+import { timelineCard } from "./timeline.js";
+import { objectAddress, troubleNotes } from "./trouble.js";
+import { ago, card, count, crumbs, duration, facts, loaded, meter, note, pill, select, table,
+  visible } from "./widgets.js";
+
+export function groupView(scope, group) {
+  const answer = live("group", { ...scope, group }, 5), state = remember("group", {});
+  // While the group loads as another User, its last answer stays, and so does the form.
+  const data = (state.data = answer.data ?? state.data);
+  return [
+    h(".row", crumbs("Groups", ["groups"], visible(group)), data && groupState(data.membership?.state),
+      h(".row.end", seenBy(data),
+        data?.object && h("a.small", { href: objectAddress(data.object) }, "Events and manifest"))),
+    troubleNotes(data?.object),
+    loaded({ ...answer, data }, () => {
+      const topic = data.topics.includes(state.topic) ? state.topic : data.topics[0];
+      const chooser = data.topics.length > 1
+        ? select(data.topics.map((name) => [name]), topic, (name) => (state.topic = name), "Topic of the timeline")
+        : topic && topicLink(topic);
+      return [
+        !data.complete && remarks(data),
+        h("section.card.padded", { "aria-label": "Summary" }, summary(data)),
+        topic && timelineCard({ ...scope, topic }, rewindChoice(group), chooser),
+        h(".split", h(".stack", lagCard(data), membersCard(data)), rewindCard(scope, group, data)),
+        data.complete && remarks(data),
+      ];
+    }),
+  ];
+}
+
+function summary({ lagReport: report, membership, deadLetters: letters }) {
+  const parts = report?.partitions ?? [], known = parts.reduce((sum, part) => sum + BigInt(part.records ?? 0), 0n);
+  const oldest = Math.max(0, ...parts.map((part) => part.seconds ?? 0));
+  return facts({
+    Lag: report?.records != null ? count(report.records) : known ? `at least ${count(known)}` : "unknown",
+    "Oldest waiting record": oldest ? `${duration(oldest)} old` : null,
+    Partitions: report && count(report.count),
+    Members: membership?.count == null ? null : count(membership.count),
+    Protocol: membership?.protocol || null,
+    "Dead letters": letters && topicLink(letters.topic, letters.waiting == null ? "unknown" : count(letters.waiting)),
+  });
+}
+
+function lagCard({ lagReport: report, topics, stuck }) {
+  if (!report?.partitions.length) {
+    return card("Lag by partition", null, h("p.padded.soft",
+      report ? "The group reads no topic that you can see." : "The lag is unknown. The note above says why."));
+  }
+  const most = Math.max(1, ...report.partitions.map((part) => Number(part.records ?? 0)));
+  const number = (title, width, name, more) => ({ title, width, number: true, cell: (part) => count(part[name]),
+    sort: (part) => part[name] && BigInt(part[name]), ...more });
+  const stuckSince = (part) =>
+    stuck.find((one) => one.topic === part.topic && one.partition === part.partition)?.since;
+  const rows = report.partitions.toSorted((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
+  return card("Lag by partition", null, table("Lag", [
+    topics.length > 1 && { title: "Topic", width: "minmax(110px, 2fr)", narrow: "minmax(70px, 2fr)",
+      cell: (part) => topicLink(part.topic), sort: (part) => part.topic },
+    number("Partition", "72px", "partition", { narrow: "62px" }),
+    number("Committed", "minmax(90px, 1fr)", "committed",
+      { cell: ({ committed }) => (committed == null ? "none" : count(committed)) }),
+    number("End", "minmax(90px, 1fr)", "end"),
+    number("Lag", "minmax(90px, 1fr)", "records",
+      { narrow: "minmax(60px, 1fr)", cell: ({ records }) => (records == null ? "unknown" : count(records)) }),
+    { title: "", width: "minmax(60px, 1fr)",
+      cell: ({ records }) =>
+        records > 0 && h("div", { "aria-hidden": "true" }, meter((100 * records) / most, "warn")) },
+    number("Age", "60px", "seconds", { narrow: "50px", cell: ({ seconds }) => duration(seconds || null) }),
+    { title: "Member", width: "minmax(100px, 1.5fr)", sort: (part) => part.clientId, cell: (part) => [
+      stuckSince(part) && [h("span", { title: `Since ${ago(stuckSince(part))}` }, pill("bad", "Stuck")), " "],
+      part.clientId == null ? h("span.soft", "none") : visible(part.clientId),
+    ] },
+  ], rows, (part) => `${part.topic}/${part.partition}`),
+  rows.length < report.count &&
+    note("plain", `These are the ${count(rows.length)} partitions furthest behind, of ${count(report.count)}.`));
+}
+
+function membersCard({ membership }) {
+  const members = (membership?.members ?? []).map((member, index) => ({ ...member, index }));
+  const none = !membership ? "The members are unknown."
+    : membership.count === 0 ? "The group has no members: no consumer is running." : "Kafka names no member.";
+  return card("Members", null, !members.length ? h("p.padded.soft", none) : table("Members", [
+    { title: "Client id", width: "minmax(120px, 2fr)", narrow: "1fr", cell: (one) => visible(one.clientId) },
+    { title: "Host", width: "minmax(110px, 1fr)", cell: (one) => one.host },
+    members.some((one) => one.instanceId) &&
+      { title: "Instance", width: "minmax(90px, 1fr)", cell: (one) => visible(one.instanceId ?? "") },
+    { title: "Partitions", width: "minmax(140px, 3fr)", narrow: "1fr",
+      cell: (one) => Object.entries(one.partitions).map((pair) => pair.join(": ")).join("; ") || "none" },
+  ], members, (one) => one.index),
+  members.length < membership?.count &&
+    note("plain", `These are the first ${count(members.length)} members, of ${count(membership.count)}.`));
+}

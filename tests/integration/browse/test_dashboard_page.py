@@ -1,0 +1,236 @@
+"""The dashboard's page in Chromium, with a real API server and Kafka. Its forms are filled in key by key."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+import yaml
+from playwright.sync_api import Locator, Page, expect
+
+from e2e.support import kafka
+from e2e.support.browser import open_browser, open_page
+from e2e.support.flights import FLIGHTS, HOUR, MIDNIGHT
+from sluice.api.objects import key_of
+from sluice.cli.dashboard.server import serve_dashboard
+from sluice.plan.kafka_types import TopicPartition
+from tests.integration.support.groups import commit, committed, member, visible
+from tests.integration.support.world import World
+from tests.support.kafka import KafkaCluster
+
+SCHEMA = {"type": "object", "properties": {"carrier": {"type": "string"}, "flight": {"type": "integer"}}}
+
+
+async def make_flights(here: World, guarded: KafkaCluster) -> str:
+    """A Topic with a day's flights, an empty one with ``-again`` behind its name, and a User who may see both."""
+    own, topic = here.namespace, f"{here.namespace}.departures"
+    spec = {"partitions": 3, "replicas": 1, "config": {"retention.ms": "-1"}}
+    schema = {"format": "JSONSchema", "definition": json.dumps(SCHEMA, indent=2)}
+    await here.settle(await here.apply("Topic", "departures", spec | {"topicName": topic, "schema": schema}))
+    await here.settle(await here.apply("Topic", "again", spec | {"topicName": f"{topic}-again"}))
+    acls = [
+        {"resource": kind, "name": own, "pattern": "Prefixed", "operations": operations}
+        for kind, operations in (("Topic", ["Read", "DescribeConfigs"]), ("Group", ["Describe"]))
+    ]
+    await here.settle(await here.apply("User", "viewer", {"userName": own, "acls": acls}))
+    await visible(here, topic, 3)
+    await asyncio.to_thread(kafka.produce, {"bootstrap.servers": guarded.bootstrap}, topic, FLIGHTS)
+    return topic
+
+
+async def browse(here: World, path: str, story: Callable[[Page], None]) -> None:
+    """Open the page at ``path``, and tell the story there, while the operator looks after ReplayJobs."""
+
+    async def operate() -> None:
+        while True:
+            for body in await here.list("ReplayJob", "sluice.dev/v1alpha1"):
+                await here.reconcile(key_of(body))
+            await asyncio.sleep(0.5)
+
+    def tell(address: str) -> None:
+        with open_browser() as browser, open_page(browser, address, height=1100) as page:
+            expect(page.get_by_role("heading", name="Overview")).to_be_visible()
+            page.goto(f"{address.partition('#')[0]}#/{path}")
+            story(page)
+
+    operator = asyncio.create_task(operate())
+    try:
+        async with serve_dashboard(here.as_user, here.namespace, socket.create_server(("127.0.0.1", 0))) as address:
+            await asyncio.to_thread(tell, address)
+    finally:
+        operator.cancel()
+        with suppress(asyncio.CancelledError):
+            await operator
+
+
+def card(page: Page, title: str) -> Locator:
+    return page.get_by_role("region", name=title, exact=True)
+
+
+def button(page: Page, name: str) -> Locator:
+    return page.get_by_role("button", name=name, exact=True)
+
+
+def field(page: Page, label: str) -> Locator:
+    return page.get_by_label(label, exact=True)
+
+
+def type_quickly(page: Page, text: str) -> None:
+    """Press keys in whatever has the focus."""
+    for key in text:
+        page.keyboard.press({"\t": "Tab", "\n": "Enter"}.get(key, key))
+
+
+def type_slowly(page: Page, text: str) -> None:
+    """Likewise, and let the page be drawn before each key."""
+    for key in text:
+        page.evaluate("new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
+        type_quickly(page, key)
+
+
+def read_spec(page: Page) -> Any:
+    return yaml.safe_load(card(page, "Manifest").inner_text())["spec"]
+
+
+def expect_no_hidden_columns(page: Page) -> None:
+    wider = "(all) => all.filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.ariaLabel ?? 'page')"
+    assert page.locator("html, .table").evaluate_all(wider) == []
+
+
+async def test_all_that_is_typed_into_a_search_reaches_its_replay(here: World, guarded: KafkaCluster) -> None:
+    topic = await make_flights(here, guarded)
+
+    def story(page: Page) -> None:
+        expect(page.get_by_role("table", name="Records")).to_contain_text("carrier=EV")
+        field(page, "From").click()
+        type_quickly(page, "2013-03-02T02:00:00Z\t2013-03-02T0")
+        type_slowly(page, "6:00:00Z\tcarrier=UA\t\tN\tfl\t")
+        type_quickly(page, "value.flight >= 0")
+        page.get_by_label("Target topic").click()  # which begins another search
+        type_slowly(page, topic[:3])
+        type_quickly(page, f"{topic[3:]}-again")
+        expect(card(page, "Records")).to_contain_text(re.compile("No record found.*Keys look like N"))
+        expect(page.get_by_label("Target topic")).to_be_focused()
+
+        field(page, "Comparison of keys").select_option("prefix")
+        field(page, "Expression (CEL)").click()
+        for key in ("End", "ArrowLeft"):
+            page.keyboard.press(key)
+        expect(card(page, "Records").get_by_role("status")).to_contain_text("Found 144 records")
+        type_slowly(page, "54")  # at the caret, which the search's answers haven't moved
+        field(page, "Name").click()
+        page.keyboard.press("Control+a")
+        type_quickly(page, "united\n")
+        expect(button(page, "Start replay")).to_be_visible()
+        expect(card(page, "Replay")).to_contain_text("108 records")
+        assert "name: united\n" in card(page, "Manifest").inner_text()
+        spec = read_spec(page)
+        assert spec["source"]["range"] == {
+            "from": {"time": "2013-03-02T02:00:00Z"},
+            "to": {"time": "2013-03-02T06:00:00Z"},
+        }
+        assert (spec["target"], spec["select"]["key"]) == ({"topic": f"{topic}-again"}, {"prefix": ["N"]})
+        assert spec["select"]["headers"] == [{"name": "carrier", "exact": ["UA"]}]
+        assert re.search(r'"fl".*value\.flight >= 540', spec["select"]["value"]["cel"].replace("'", '"'))
+
+        plot = page.get_by_role("slider")
+        expect(page.locator(".match")).to_have_count(18)  # three hours in bars of ten minutes
+        for key in ("Home", "PageDown", "PageDown"):
+            plot.press(key)
+        expect(plot).to_have_attribute("aria-valuetext", "2013-03-02 03:20:00 · 30 offsets · 6 found")
+        cut = "(cells) => cells.filter((cell) => cell.scrollWidth > cell.clientWidth).length"
+        assert page.locator(".records .tr > :nth-child(-n + 2)").evaluate_all(cut) == 0
+        expect(card(page, "Settings")).to_contain_text("retention.ms-1 (no limit)")
+        expect(card(page, "Partitions").get_by_text("In sync")).to_have_count(3)
+        expect(card(page, "Schema")).to_contain_text('"carrier": {')
+        page.set_viewport_size({"width": 390, "height": 800})
+        expect(card(page, "Records").get_by_role("columnheader")).to_have_text(["UTC", "Value"])
+        expect_no_hidden_columns(page)
+
+        field(page, "Expression (CEL)").fill("100 / (value.flight - 400) > 0")
+        page.keyboard.press("Enter")
+        button(page, "Other (1)").click()
+        expect(card(page, "Records").get_by_role("cell").last).to_have_text('{"carrier": "UA", "flight": 400}')
+        expect(button(page, "Plan")).to_be_disabled()
+        button(page, "Clear").press("Enter")
+        expect(field(page, "To")).to_have_value("")
+        expect(button(page, "Clear")).to_be_focused()
+        page.get_by_role("navigation").get_by_role("link", name="Topics").click()
+        page.get_by_role("searchbox").wait_for()
+        page.keyboard.press("/")
+        type_slowly(page, "againx")
+        expect(page.get_by_text("Nothing matches")).to_be_visible()
+        page.keyboard.press("Backspace")
+        expect(page.get_by_role("table").get_by_role("link")).to_have_text([f"{topic}-again"])
+        expect_no_hidden_columns(page)
+
+    await browse(here, f"topics/{topic}", story)
+
+
+async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World, guarded: KafkaCluster) -> None:
+    topic, group = await make_flights(here, guarded), f"{here.namespace} <b>board</b>/100%?"
+    places = [TopicPartition(topic, number) for number in range(3)]
+    before = {place: end - 100 for place, end in (await here.admin.latest_offsets(places)).items()}
+    await commit(here, group, before)
+    loop = asyncio.get_running_loop()
+
+    def story(page: Page) -> None:
+        with member(guarded, group, topic, **{"client.id": "board-0"}):
+            page.get_by_role("link", name=group).click()
+            expect(page.get_by_role("heading", level=1)).to_have_text(f"Groups / {group}")
+            expect(card(page, "Summary")).to_contain_text("Lag300")
+            expect(card(page, "Lag by partition").get_by_role("cell", name="100", exact=True)).to_have_count(3)
+            expect(card(page, "Members")).to_contain_text(re.compile(f"board-0.*{topic}: 0-2"))
+
+            field(page, "To").click()
+            type_slowly(page, "Latest\t\t \t\n")  # past the name, clear "Only move back", and press Plan
+            expect(button(page, "Start Rewind")).to_be_disabled()
+            page.get_by_label("Skip up to 300 unread records").check()
+            expect(button(page, "Start Rewind")).to_be_enabled()
+
+            plot = page.get_by_role("slider", name="Time to rewind to")
+            box = plot.bounding_box()
+            plot.click(position={"x": box["width"] * 12.05 / 24, "y": 20})
+            expect(field(page, "To")).to_have_value("2013-03-02T12:00:00Z")
+            expect(button(page, "Start Rewind")).to_have_count(0)
+            button(page, "Plan").click()
+            expect(card(page, "Rewind")).to_contain_text("Offsets back1,860")
+            expect(card(page, "Rewind")).to_contain_text("the Rewind waits up to 10 min")
+            button(page, "Start Rewind").click()
+            expect(card(page, "State")).to_contain_text("board-0")
+            expect(field(page, "Selection")).to_contain_text("Moves to2013-03-02T12:00:00Z")
+        expect(card(page, "State").locator("header")).to_contain_text("Completed")
+        moved = asyncio.run_coroutine_threadsafe(committed(here, group), loop).result()
+        assert sum(moved.values()) == sum(one.timestamp < MIDNIGHT + 12 * HOUR for one in FLIGHTS)
+        button(page, "Undo…").click()
+        button(page, "Yes, undo it").click()
+        expect(card(page, "State").locator("header")).to_contain_text("Undone")
+
+    await browse(here, "groups", story)
+    assert await committed(here, group) == before
+
+
+async def test_an_object_in_trouble_leads_to_its_events_and_its_runbook(here: World) -> None:
+    schema = {"format": "Avro", "definition": '{"type": "<b>nothing</b>"}'}
+    spec = {"topicName": f"{here.namespace}.broken", "replicas": 1, "schema": schema}
+    await here.reconcile(await here.apply("Topic", "broken", spec))
+    await here.events.flush()
+
+    def story(page: Page) -> None:
+        card(page, "Needs attention").get_by_role("link", name=f"{here.namespace}/broken").click()
+        expect(card(page, "Events")).to_contain_text("SchemaInvalid")
+        expect(card(page, "What to do")).to_contain_text(f"kubectl -n {here.namespace} describe topics.sluice.dev")
+        expect(card(page, "Manifest")).to_contain_text("<b>nothing</b>")
+        page.get_by_role("link", name="Troubleshooting").click()
+        expect(page.get_by_role("heading", name="Topic", exact=True)).to_be_in_viewport()
+        page.go_back()
+        page.get_by_role("link", name="Runbook").click()
+        expect(page.get_by_role("heading", level=1)).to_have_text("SluiceSchemaRefused")
+        expect(page.get_by_role("article")).not_to_contain_text(re.compile(r"`|\]\(|\|-"))
+
+    await browse(here, "", story)
