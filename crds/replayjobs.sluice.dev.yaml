@@ -1806,7 +1806,8 @@ spec:
               rule: '!has(self.target) || !has(self.target.topics) || self.target.topics.all(t, self.target.topics.exists_one(o,
                 o.topic == t.topic))'
             - message: 'a topic can''t be copied onto itself, nor onto another source topic of the same replay, because records
-                would be duplicated: choose another target. To read an earlier topic of that name from an archive, set source.archive.topicId'
+                would be duplicated: choose another target. To have a consumer group read records again, use kubectl sluice
+                group rewind, or mode: Rewind. To read an earlier topic of that name from an archive, set source.archive.topicId'
               rule: '!has(self.source) || !has(self.target) || has(self.target.clusterRef) || (has(self.source.archive) &&
                 has(self.source.archive.topicId)) || (has(self.source.topic) && has(self.target.topic) ? self.source.topic
                 != self.target.topic : !has(self.source.topics) || !has(self.target.topics) || !self.target.topics.exists(t,

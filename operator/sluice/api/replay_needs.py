@@ -19,5 +19,5 @@ SEVERAL_TOPICS: Final = (
 )
 # Records of two topics would have no order between them, and, from another cluster, one position for both.
 OWN_TARGETS: Final = "two source topics can't go to one target: create a ReplayJob for each"
-COPY_ONTO_ITSELF: Final = "a topic can't be copied onto itself, nor onto another source topic of the same replay, because records would be duplicated: choose another target. To read an earlier topic of that name from an archive, set source.archive.topicId"
+COPY_ONTO_ITSELF: Final = "a topic can't be copied onto itself, nor onto another source topic of the same replay, because records would be duplicated: choose another target. To have a consumer group read records again, use kubectl sluice group rewind, or mode: Rewind. To read an earlier topic of that name from an archive, set source.archive.topicId"
 NO_DEAD_LETTERS_THERE: Final = "validation.deadLetterTopic can be neither a source nor a target: choose another topic"

@@ -369,7 +369,9 @@ class VersionedS3Store(CloudStore):
     async def _find_versions(self, names: Collection[str]) -> dict[str, builtins.list[ObjectVersion]] | None:
         """Each object's delete markers, and its versions from the newest on. None if the store has no versions."""
         bucket, root, keys = self._location.bucket, self._root, [self._root + name for name in names]
-        found = await self._call("list versions", lambda boto: find_versions(boto, bucket, root, keys), _NO_VERSIONS)
+        found = await self._call(
+            "list objects with their versions", lambda boto: find_versions(boto, bucket, root, keys), _NO_VERSIONS
+        )
         return None if found is None else {name: found[root + name] for name in names}
 
     async def _find_oldest(self, names: Collection[str]) -> dict[str, str]:
@@ -416,7 +418,9 @@ class VersionedS3Store(CloudStore):
         if hidden:
             folder, root = f"{prefix.strip('/')}/".lstrip("/"), self._root
             request = self._location.bucket, root + folder, root + after if after else "", limit
-            keys = await self._call("list versions", lambda boto: list_keys(boto, *request), _NO_VERSIONS)
+            keys = await self._call(
+                "list objects with their versions", lambda boto: list_keys(boto, *request), _NO_VERSIONS
+            )
             if keys is not None:
                 return [key[len(root) :] for key in keys]
         return await super().list(prefix, after=after, limit=limit)

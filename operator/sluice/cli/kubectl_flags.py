@@ -33,6 +33,11 @@ _REMEDIES: Final = {
     ("--from-beginning",): "Use --from Earliest.",
     ("--bootstrap-server", "--brokers"): "Name the cluster with --cluster, or a client's configuration with --config.",
 }
+_OTHER_NAMES: Final = {
+    **dict.fromkeys(("--since", "--since-time", "--start", "--after"), "--from"),
+    **dict.fromkeys(("--until", "--end", "--before"), "--to"),
+}
+"""Flags of other tools, and Sluice's flag for each."""
 _FIRST: Final = ("status", "dashboard", "topic", "group", "replay", "user", "client", "doctor", "audit")
 _KUBECTL_COMMANDS: Final = ("get", "list", "ls", "describe", "delete", "apply", "edit", "logs", "create")
 _SYNONYMS: Final = {
@@ -188,6 +193,8 @@ class KubectlCommand(PlainCommand):
             flag = getattr(error, "option_name", None)
             if remedy := next((remedy for flags, remedy in _REMEDIES.items() if flag in flags), None):
                 error.message = f"{error.message.rstrip('.')}. {remedy}"
+            if (own := _OTHER_NAMES.get(flag or "")) and any(own in param.opts for param in self.params):
+                error.possibilities = [own]  # type: ignore[attr-defined]  # in place of flags that only look alike
             raise
         for param in self.params:
             if param.param_type_name == "argument" and param.metavar in _OBJECTS and ctx.params.get(param.name):

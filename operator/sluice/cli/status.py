@@ -29,7 +29,7 @@ from sluice.plan.browse.cluster_view import ClusterSummary, summarise_cluster
 from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.doctor.object_advice import is_finished
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, name_items
 
 LAG_SECONDS: Final = 5.0
 """Time that Kafka has to tell the lag of all groups."""
@@ -63,6 +63,7 @@ async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Pri
         return Printout(format_output({"apiVersion": "v1", "kind": "List", "items": items}, output), notes, code)
     if not bodies:
         return Printout(f"no object of Sluice {where}" + " that you may list" * bool(hidden), notes, code)
+    notes += _note_running_replays(running)
     listings = await _read_lags(kube, [body for body in bodies if body["kind"] == "ConsumerGroup"])
     finished = format_objects([body for body in bodies if is_finished(body)], with_namespace=scope is None)
     text = join_sections(
@@ -72,6 +73,19 @@ async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Pri
         finished and f"Finished jobs:\n{finished}",
     )
     return Printout(text, [*notes, *dict.fromkeys(note for listing in listings for note in listing.notes)], code)
+
+
+def _note_running_replays(bodies: Sequence[Body]) -> list[str]:
+    """A note on replays that aren't ready only because they haven't finished. Scripts wait for the exit code 0."""
+    names = [
+        body["metadata"]["name"]
+        for body in bodies
+        if body["kind"] == "ReplayJob"
+        and ready_condition(body).get("reason") == Reason.RUNNING
+        and not (body["status"].get("progress") or {}).get("outage")
+    ]
+    why = "a ReplayJob becomes ready when it completes, and until then the exit code is 1"
+    return [f"{name_items('ReplayJob', names, 'are')} running without trouble: {why}"] if names else []
 
 
 def format_objects(bodies: Sequence[Body], *, with_namespace: bool) -> str:

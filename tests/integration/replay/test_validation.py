@@ -19,9 +19,10 @@ from e2e.support.waiting import PATIENCE
 from sluice.kube.errors import InvalidError
 from sluice.plan.kafka_types import NewTopic
 from sluice.plan.record_redaction import quote_record_text
+from sluice.plan.replay.position.expression_problems import sum_problems
 from sluice.schema.schema import Schema
 from sluice.worker.assignment import KafkaAccess, WorkerLimits
-from sluice.worker.selection.record_rules import DeadLetterTopic, RecordRules, ValueRule
+from sluice.worker.selection.record_rules import DeadLetterTopic, ExpressionRule, RecordRules, ValueRule
 from tests.integration.support.replay import (
     JANUARY_2013,
     KEEP,
@@ -67,6 +68,25 @@ def fill(kafka: KafkaCluster, topic: str, count: int, partitions: int = 1) -> No
 
 def valid(found: dict[int, list[tuple[int, Any]]]) -> dict[int, list[Any]]:
     return {n: [seen for seen in of if seen[1] is None or b"no." not in seen[1]] for n, of in records(found).items()}
+
+
+def test_records_that_cannot_be_evaluated_are_counted_once_by_cause_whatever_is_killed(
+    guarded: KafkaCluster, tmp_path: Path
+) -> None:
+    source, target = make_topic(guarded, 2), make_topic(guarded, 2)
+    fill(guarded, source, 12_000, 2)
+    rules = RecordRules(expression=ExpressionRule("value.id >= 100", False, "Exclude"))
+    limits = WorkerLimits(transaction_bytes=10_000, buffer_bytes=60_000, fetch_bytes=30_000, request_bytes=10_000)
+    replay = make_replay(guarded, tmp_path, source, target, limits=limits, rules=rules)
+    assert killed_midway(replay, 2) >= 1
+    code, summary = replay.run()
+    assert code == 0, summary
+    values = [seen[1] for of in records(read_back(guarded, source)).values() for seen in of]
+    problems = sum_problems(one for position in replay.positions().values() for one in position.counts.problems)
+    assert {one.cause: one.records for one in problems} == {
+        "Tombstone": values.count(None),
+        "WrongType": sum(b"no." in value for value in values if value),
+    }
 
 
 def test_invalid_records_are_left_out_and_counted_once_whatever_is_killed(

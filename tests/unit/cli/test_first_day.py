@@ -112,3 +112,18 @@ def test_status_shows_the_trouble_of_an_object_that_is_ready(conditions, reasons
     body = {"kind": "ConsumerGroup", "metadata": {"name": "billing", "namespace": "shop"}, "status": status}
     rows = format_objects([body], with_namespace=False).splitlines()[1:]
     assert [row.split()[3:] for row in rows] == [[one, "why"] if own else [one] for one in reasons]
+
+
+COPY = ("replay", "create", "fix", "-n", "shop", "--cluster", THERE)
+
+
+@pytest.mark.parametrize("topics", [("--source=orders", "--target=ordres"), ("--source=ordres", "--target=orders")])
+def test_a_mistyped_topic_is_named_when_the_replay_is_created(shop, topics):
+    created = shop.command(*COPY, *topics)
+    assert created.exit_code == 0
+    assert created.stderr.startswith("warning: fix can't begin yet: topic ordres doesn't exist")
+
+
+def test_a_copy_onto_its_source_points_to_a_rewind(shop):
+    refused = shop.command(*COPY, "--source=orders", "--target=orders")
+    assert (refused.exit_code, "kubectl sluice group rewind" in refused.output) == (1, True)

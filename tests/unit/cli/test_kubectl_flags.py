@@ -96,6 +96,8 @@ def test_what_the_demo_says_to_try_is_understood(asked: Asked, line: str) -> Non
         ("topic create", "Use: kubectl apply -f FILE"),
         ("reset-offsets", "Use: kubectl sluice group rewind"),
         ("topic tail orders --from-beginning", "Use --from Earliest"),
+        ("topic search orders --since 9h", "Possible options: --from)"),
+        ("replay create again --until 5h", "Possible options: --to)"),
         ("topic search orders -f", "topic tail -f"),
     ],
 )

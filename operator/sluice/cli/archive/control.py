@@ -68,6 +68,10 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
         return "all" if points and since == points.oldest else f"since {date(since)}; earlier ones {flaw}"
 
     spec, status, run = archive.spec, archive.status, archive.status.verification
+    ready = find_condition(archive, ConditionType.READY)
+    is_in_trouble = ready is not None and ready.status != "True"
+    if ready is not None and is_in_trouble:
+        yield "Not ready", ready.message or ready.reason
     yield "Bucket", spec.storage.url + (f" at {spec.storage.endpoint}" if spec.storage.endpoint else "")
     yield "Archive", status.archive_id or "not opened yet"
     if archive.paused:
@@ -95,8 +99,15 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     else:
         yield "Verification", date(run.completion_time) if run and run.completion_time else "never"
     for one in status.conditions:
-        if one.type not in (ConditionType.RECONCILING, ConditionType.STALLED):
-            yield one.type, one.status + (f": {one.message}" if one.message else "")
+        is_not_stuck = one.type == ConditionType.STUCK and one.status == "False"
+        if one.type in (ConditionType.RECONCILING, ConditionType.STALLED) or is_not_stuck:
+            continue
+        if one is ready and is_in_trouble:
+            yield one.type, one.status
+        else:
+            # Trouble with the bucket or with Kafka keeps the operator from the other checks.
+            may_be_old = is_in_trouble and one.status == "True" and one.type != ConditionType.STUCK
+            yield one.type, one.status + " when last checked" * may_be_old + (f": {one.message}" if one.message else "")
     if not status.conditions:
         yield ConditionType.READY, "the operator hasn't looked at it yet"
 

@@ -31,6 +31,7 @@ from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes
 from sluice.cli.printing import format_documents, format_output, print_table
 from sluice.cli.replay.plan_output import describe_after_phase, print_lines
+from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.journal.audit import TOPIC, AuditLog
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
@@ -207,7 +208,10 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
     if output is not None and (job is not None or entries):
         state = None if job is None else (job.status.phase or ReplayPhase.PENDING).value
         rows = [entry._asdict() for entry in entries]
-        print(format_output({"namespace": namespace, "name": name, "phase": state, "entries": rows}, output))
+        report: dict[str, Any] = {"namespace": namespace, "name": name, "phase": state, "entries": rows}
+        if job is not None and job.status.progress is not None and job.status.progress.expression_problems:
+            report["expressionProblems"] = [one.manifest() for one in job.status.progress.expression_problems]
+        print(format_output(report, output))
         return 0
     if job is not None:
         if job.spec.mode is Mode.REWIND:
@@ -221,6 +225,8 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
     else:
         return print_failure(f"neither Kubernetes nor the audit log has a ReplayJob {namespace}/{name}")
     print_lines(*(f"{entry.at}  {entry.what}: {entry.text}" for entry in entries))
+    if job is not None:
+        print_lines(*describe_unevaluated(job, context))
     return 0
 
 

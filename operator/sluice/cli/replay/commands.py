@@ -182,7 +182,10 @@ def create(
     yes: Annotated[
         bool,
         typer.Option(
-            "--yes", "-y", help="Don't ask before a Rewind skips unread records, or records are written a second time."
+            "--yes",
+            "-y",
+            help="Don't ask before a Rewind skips unread records, records are written a second time, an empty flag is"
+            " ignored, or the replay waits for a missing topic.",
         ),
     ] = False,
     read_to_end: selects.ReadToEnd = False,

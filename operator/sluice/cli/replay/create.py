@@ -19,7 +19,14 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output
-from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_create, print_other_targets
+from sluice.cli.replay.prompts import (
+    ask_offset_or_time,
+    confirm_empty_flags,
+    has_offset,
+    may_create,
+    print_other_targets,
+    warn_if_blocked,
+)
 from sluice.kube.client import Kube
 from sluice.plan.bounds import (
     EARLIEST,
@@ -96,16 +103,20 @@ def run_create(
     """Create a ReplayJob, or print its manifest; return the exit code.
 
     The code is 2 if a number may be an offset or a time, and there is no terminal to ask on. With ``yes``, a Rewind may
-    skip records and another replay may write records a second time, without a prompt. ``has_warned``: the caller
-    prints the plan's warnings.
+    skip records, another replay may write records a second time, and a flag may be empty, without a prompt.
+    ``has_warned``: the caller prints the plan's warnings.
     """
     if refusal := describe_bad_name("ReplayJob", request.name):
         return print_failure(refusal)
+    selection, empty = drop_empty_flags(request.selection)
+    request = replace(request, selection=selection)
     if request.dead_letters_of is not None and (request.redrive is None or not request.topics):
         request = _with_group(request, namespace, context)
     body = _validated_body(request)
     if note := request.selection.describe_hex_as_text():
         typer.echo(note, err=True)
+    if not confirm_empty_flags(empty, asks=not (yes or request.dry_run or output)):
+        return 1
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
         if not has_warned:
@@ -120,6 +131,17 @@ def run_create(
     _print_bound_times(request, body)
     sys.stdout.write(format_output(body, output) + "\n")
     return 0
+
+
+def drop_empty_flags(flags: SelectionFlags) -> tuple[SelectionFlags, list[str]]:
+    """The selection without the flags that may be empty, such as ``--where "$FILTER"`` in a script; and their names."""
+    given = {"--where": flags.where, "--key-regex": flags.key_regex, "--key-share": flags.key_share}
+    rest = replace(
+        flags, where=flags.where or None, key_regex=flags.key_regex or None, key_share=flags.key_share or None
+    )
+    if flags.where == "" and rest.cel is None:
+        rest = replace(rest, on_error=None)
+    return rest, [flag for flag, value in given.items() if value == ""]
 
 
 @with_kubernetes
@@ -150,6 +172,8 @@ async def _create(
         if not (yes or request.dry_run or await may_create(kube, body, has_warned=has_warned)):
             return 1
         await kube.create(body)
+        if not has_warned:
+            await warn_if_blocked(kube, body)
     there = f"{request.name} -n {body['metadata']['namespace']}"
     if request.dry_run:
         typer.echo(

@@ -16,6 +16,7 @@ from rich.text import Text
 from sluice.api.base import Condition
 from sluice.api.choices import VersionConversion
 from sluice.api.objects import ReplayJob
+from sluice.api.replay import ENDED
 from sluice.api.replay_estimate import MigratedRecord, ReplayEstimate
 from sluice.api.replay_pace import Pace
 from sluice.api.replay_plan import ReplayPlan, SchemaMapping, TopicPlan
@@ -101,7 +102,8 @@ def print_plan(job: ReplayJob) -> int:
         print_table(rewind_table(job.status.rewind))
         return 0
     if job.status.plan is None:
-        print_lines(f"{job.name} has no plan yet: {describe_ready(job)}")
+        state = f" and is {job.status.phase}" if job.status.phase in ENDED else " yet"
+        print_lines(f"{job.name} has no plan{state}: {describe_after_phase(job)}")
         return 1
     print_lines(*plan_lines(describe_sources(job.spec), describe_targets(job.spec), job.status.plan, job.spec.pace))
     print_table(plan_table(job.status.plan))

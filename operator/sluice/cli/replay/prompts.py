@@ -9,17 +9,24 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 import typer
 
 from sluice.api.base import DRY_RUN_OF, ConditionType
-from sluice.api.objects import ReplayJob
-from sluice.api.replay import ENDED, Mode, ReplayJobSpec
+from sluice.api.objects import ReplayJob, parse
+from sluice.api.reasons import Reason
+from sluice.api.replay import ENDED, Mode, ReplayJobSpec, ReplayPhase
 from sluice.cli.kubectl_flags import fail, is_interactive
 from sluice.cli.kubernetes import get_resource
-from sluice.cli.replay.plan_output import describe_ready, list_plan_warnings, rewind_lines
+from sluice.cli.replay.plan_output import (
+    describe_after_phase,
+    describe_ready,
+    find_ready_condition,
+    list_plan_warnings,
+    rewind_lines,
+)
 from sluice.cli.replay.watch import is_finished_dry_run
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
@@ -30,16 +37,20 @@ from sluice.plan.replay.planning.redrive import warn_of_other_targets
 KIND: Final = "ReplayJob"
 _PLAN_SECONDS: Final = 20.0
 """Timeout for a dry run's plan."""
+_FIRST_LOOK_SECONDS: Final = 3.0
+"""Timeout for the operator's first condition on a new replay."""
 _POLL_SECONDS: Final = 0.5
+_MISSING: Final = (Reason.TOPIC_NOT_FOUND, Reason.CLUSTER_NOT_FOUND, Reason.ARCHIVE_NOT_FOUND)
 _TTL_SECONDS: Final = 60
 """Seconds after which the operator deletes a dry run that this command couldn't delete any more."""
 _DRY_RUN_FIELDS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind", "runId", "allowRepeatsIn")
 
 
-async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False) -> ReplayJob:
+async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False, waits: bool = True) -> ReplayJob:
     """Create a dry run of the replay, wait for its plan or refusal, delete it, and return its last state.
 
-    Unless ``whole``, it has only the fields that decide the range, and accepts reordering.
+    Unless ``whole``, it has only the fields that decide the range, and accepts reordering. Unless it ``waits``, a
+    missing topic, cluster or archive ends it at once.
     """
     name = f"{body['metadata']['name'][:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
     annotations = {DRY_RUN_OF: body["metadata"]["name"]}
@@ -56,6 +67,8 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
         while True:
             job: ReplayJob = await get_resource(kube, KIND, metadata["namespace"], name)
             if is_finished_dry_run(job) or job.status.phase in ENDED or _is_stalled(job) or time.monotonic() > until:
+                return job
+            if not waits and _describe_missing(job) is not None:
                 return job
             await asyncio.sleep(_POLL_SECONDS)
     finally:
@@ -102,7 +115,11 @@ async def may_create(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -
     may_skip, is_redrive = _may_skip_records(spec), spec.get("mode") == Mode.REDRIVE
     if not (may_skip or is_redrive or (is_interactive() and not has_warned)):
         return True
-    job = await plan_dry_run(kube, body, whole=spec.get("mode", Mode.COPY) == Mode.COPY)
+    is_copy = spec.get("mode", Mode.COPY) == Mode.COPY
+    job = await plan_dry_run(kube, body, whole=is_copy, waits=not is_copy)
+    if is_copy and (missing := _describe_missing(job)) is not None:
+        print_warnings([missing.partition(": create it")[0]])
+        return typer.confirm("Create the replay all the same, and let it wait?", err=True)
     if may_skip and _is_skipping(job):
         return _confirm_skips(job, body)  # which shows the whole plan
     if not has_warned:
@@ -110,6 +127,38 @@ async def may_create(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -
         elsewhere = {*(find_repeats(job.status.plan) if job.status.plan else ()), *warn_of_other_targets(job.spec)}
         print_warnings(warning for warning in list_plan_warnings(job) if warning not in elsewhere)
     return _confirm_dead_letters(job, body) if is_redrive else _confirm_repeats(job, body)
+
+
+async def warn_if_blocked(kube: Kube, body: Mapping[str, Any]) -> None:
+    """Warn if the operator's first look at a new replay finds that something is missing, or refuses the replay."""
+    namespace, name = body["metadata"]["namespace"], body["metadata"]["name"]
+    until = time.monotonic() + _FIRST_LOOK_SECONDS
+    while True:
+        try:
+            found = await kube.get(body["apiVersion"], KIND, namespace, name)
+        except KubeError as error:  # the replay exists, so the command has succeeded
+            print_warnings([f"{name} can't be read, so it is unknown whether it can begin: {error}"])
+            return
+        job: ReplayJob | None = parse(found) if found else None
+        if job is None or find_ready_condition(job) is not None or time.monotonic() > until:
+            break
+        await asyncio.sleep(_POLL_SECONDS)
+    if job is not None and (missing := _describe_missing(job)) is not None:
+        print_warnings([f"{name} can't begin yet: {missing}"])
+    elif job is not None and job.status.phase is ReplayPhase.REFUSED:
+        print_warnings([f"{name} is refused: {describe_after_phase(job)}"])
+
+
+def _describe_missing(job: ReplayJob) -> str | None:
+    """The operator's message on a topic, cluster or archive that doesn't exist, or None."""
+    ready = find_ready_condition(job)
+    return ready.message if ready is not None and ready.reason in _MISSING else None
+
+
+def confirm_empty_flags(flags: Sequence[str], *, asks: bool) -> bool:
+    """Warn that empty flags leave no record out. If it ``asks`` and there is a terminal, the user has to agree."""
+    print_warnings(f"{flag} is empty, so it is ignored and leaves no record out" for flag in flags)
+    return not (flags and asks and is_interactive()) or typer.confirm("Go on without it?", err=True)
 
 
 def _may_skip_records(spec: Mapping[str, Any]) -> bool:

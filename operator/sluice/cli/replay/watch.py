@@ -14,8 +14,10 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.replay.plan_output import describe_after_phase, describe_ready, find_ready_condition, print_lines
+from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.kube.client import Kube
 from sluice.plan.replay.control import ControlAct, apply_control_tokens, wanted_state
+from sluice.plan.replay.expression_report import count_unmatched, selects_unevaluated
 from sluice.plan.text import format_count
 
 _POLL_SECONDS: Final = 1.0
@@ -26,7 +28,7 @@ _COMPLETED: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
 def run_watch(name: str, namespace: str | None, context: str | None) -> int:
     """Follow a replay to its end; return exit code 0 if it has succeeded."""
     ended = _watch(name, namespace, context)
-    print_lines(describe_ending(ended))
+    print_lines(*describe_unevaluated(ended, context), describe_ending(ended))
     return 0 if has_succeeded(ended) else 1
 
 
@@ -61,7 +63,8 @@ def describe_ending(job: ReplayJob) -> str:
         text += f", {format_count(status.progress.records, 'record')}, {format_count(status.progress.bytes, 'byte')}"
         now = status.progress
         left_out = (
-            (now.filtered, "left out"),
+            (count_unmatched(now, included=selects_unevaluated(job.spec)), "left out"),
+            (now.unevaluated, "not evaluated"),
             (now.superseded, "superseded"),
             (now.present, "present already"),
             (now.invalid, "invalid"),
@@ -87,13 +90,15 @@ class ProgressLines:
     def show(self, job: ReplayJob) -> None:
         """Print a line if the replay's state has changed. The final message is left to `describe_ending`."""
         now, ready = job.status.progress, find_ready_condition(job)
-        if now is None and is_replay_over(job):
+        if is_replay_over(job):
             return
         state = (job.status.phase, ready and ready.reason, now and now.percent // 10, now and now.holding)
         if state != self._last_state:
             self._last_state = state
             phase = job.status.phase.value if job.status.phase else "Pending"
-            how_far = f"{now.percent} %, {describe_progress(job)}" if now is not None else describe_ready(job)
+            how_far = f"{now.percent} %, {describe_progress(job)}" if now is not None else describe_after_phase(job)
+            if now is not None and ready is not None and job.status.phase is ReplayPhase.SUSPENDED:
+                how_far = f"{now.percent} %: {ready.message}"
             print_lines(f"{job.name}: {phase}, {how_far}")
 
 
@@ -114,7 +119,8 @@ class ProgressBar(Progress):
     def show(self, job: ReplayJob) -> None:
         """Update the bar and its caption from the ReplayJob's status."""
         now = job.status.progress
-        self._caption = describe_ready(job) if now is None else describe_progress(job)
+        caption = describe_ready(job) if now is None else describe_progress(job)
+        self._caption = "" if is_replay_over(job) else caption  # `describe_ending` follows
         if now is not None:
             self.update(self._task, total=100, completed=now.percent)
         self.refresh()
@@ -122,7 +128,8 @@ class ProgressBar(Progress):
     def get_renderables(self) -> Iterable[RenderableType]:
         """The bar and its caption. The caption is wrapped, never cut, since messages end with the remedy."""
         yield from super().get_renderables()
-        yield Text(self._caption, overflow="fold")
+        if self._caption:
+            yield Text(self._caption, overflow="fold")
 
 
 def describe_progress(job: ReplayJob) -> str:
@@ -136,7 +143,8 @@ def describe_progress(job: ReplayJob) -> str:
         return f"{records}, suspended{f': {ready.message}' if ready else ''}"
     if now.holding is not None:
         return f"{records}, holding: {now.holding}"
-    return f"{records}, {now.records_per_second:,}/s" + (f", {now.seconds_left} s left" if now.seconds_left else "")
+    rate = f", {now.records_per_second:,}/s" if now.percent < 100 else ""
+    return records + rate + (f", {now.seconds_left} s left" if now.seconds_left else "")
 
 
 @with_kubernetes

@@ -128,6 +128,19 @@ async def test_show_fails_for_a_ready_archive_that_replays_cannot_read(world):
     assert (world.condition(MAIN)[0], code, "Readable is false" in told) == ("True", 1, True)
 
 
+async def test_show_begins_with_the_trouble_and_does_not_vouch_for_older_checks(world):
+    await start(world)
+    world.has_operator = False
+    failed = {"status": "False", "reason": "BucketRefused", "message": "it refuses the credentials"}
+    conditions = [one | failed if one["type"] == "Ready" else one for one in world.status(MAIN)["conditions"]]
+    world.merge(MAIN, {"status": {"conditions": conditions}})
+    code, told = await run("show")
+    assert (code, told.splitlines()[0]) == (1, "Not ready:         it refuses the credentials")
+    assert "Stuck" not in told
+    assert "True when last checked" in told
+    assert "True\n" not in told
+
+
 async def test_show_ends_as_incomplete_if_a_prefix_matches_no_topic(world):
     await start(world)
     world.merge(MAIN, {"spec": {"topics": {"all": None, "names": ["orders"], "prefixes": ["shop."]}}})

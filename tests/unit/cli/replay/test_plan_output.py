@@ -95,7 +95,7 @@ def test_a_plan_names_the_offset_from_which_nothing_is_read() -> None:
     found = job(plan={**PLAN, "partitions": partitions}).status.plan
     assert found is not None
     assert any(
-        "from offset 1100 of partition 0 on" in line for line in plan_output.plan_lines("departures", "again", found)
+        "ends at offset 1100 of partition 0" in line for line in plan_output.plan_lines("departures", "again", found)
     )
 
 

@@ -42,6 +42,8 @@ class Operator:
     """Name and runId of the Redrive that has sent dead letters before."""
     warnings: tuple[str, ...] = ()
     """Further warnings of each plan."""
+    obstacle: tuple[str, str, str] | None = None
+    """Phase, reason and message of each replay, in place of a plan."""
     objects: dict[str, dict[str, Any]] = field(default_factory=dict)
 
     @property
@@ -55,6 +57,13 @@ class Operator:
 
     async def get(self, _version: str, _kind: str, _namespace: str, name: str) -> dict[str, Any]:
         body = self.objects[name]
+        if self.obstacle is not None:
+            phase, reason, message = self.obstacle
+            ready = {"type": "Ready", "status": "False", "reason": reason, "message": message}
+            ready["lastTransitionTime"] = "2026-11-24T00:00:00Z"
+            return {**body, "status": {"phase": phase, "conditions": [ready]}}
+        if "-look-" not in name:
+            return body
         name = body["metadata"]["annotations"][DRY_RUN_OF]
         return {**body, "status": self.status(body["spec"], name) if self.present else {}}
 
@@ -103,6 +112,7 @@ def operator(monkeypatch: pytest.MonkeyPatch) -> Operator:
     monkeypatch.setattr(create, "open_kubernetes", kubernetes)
     monkeypatch.setattr(prompts, "_POLL_SECONDS", 0)
     monkeypatch.setattr(prompts, "_PLAN_SECONDS", 0)
+    monkeypatch.setattr(prompts, "_FIRST_LOOK_SECONDS", 0)
     return there
 
 
@@ -330,3 +340,49 @@ def test_each_mode_prints_the_warnings_of_its_plan_once(
     assert run(command).stderr.count("warning: something is left out\n") == in_scripts
     result = typed(monkeypatch, command, "y")
     assert (result.exit_code, result.stderr.count("warning: something is left out\n")) == (0, 1)
+
+
+NO_TOPIC = ("Pending", "TopicNotFound", "topic copy doesn't exist: create it as a Topic")
+
+
+@pytest.mark.parametrize("flag", ["", "--yes", "--dry-run"])
+def test_a_script_is_warned_of_a_missing_topic_and_gets_its_replay(operator: Operator, flag: str) -> None:
+    operator.obstacle = NO_TOPIC
+    result = run(f"{COPY} Earliest {flag}")
+    assert (result.exit_code, len(operator.created)) == (0, 1)
+    assert result.stderr == f"warning: back can't begin yet: {NO_TOPIC[2]}\n"
+
+
+@pytest.mark.parametrize(("answer", "created"), [("y", 1), ("n", 0)])
+def test_a_terminal_is_asked_at_once_if_a_topic_is_missing(
+    monkeypatch: pytest.MonkeyPatch, operator: Operator, answer: str, created: int
+) -> None:
+    operator.obstacle = NO_TOPIC
+    monkeypatch.setattr(prompts, "_PLAN_SECONDS", 20)
+    monkeypatch.setattr(prompts.asyncio, "sleep", lambda _: pytest.fail("it waits for a plan"))
+    result = typed(monkeypatch, f"{COPY} Earliest", answer)
+    assert result.stderr.startswith("warning: topic copy doesn't exist\nCreate the replay all the same")
+    assert (result.exit_code, len(operator.objects)) == (1 - created, created)
+
+
+def test_a_replay_that_is_refused_at_once_is_not_only_reported_as_created(operator: Operator) -> None:
+    operator.obstacle = ("Refused", "Refused", "topic copy is compacted")
+    assert run(f"{COPY} Earliest").stderr == "warning: back is refused: topic copy is compacted\n"
+
+
+@pytest.mark.parametrize("flags", ["--where=", "--key-regex=", "--key-share=", "--where= --on-error Exclude"])
+def test_an_empty_selection_is_ignored_with_a_warning(operator: Operator, flags: str) -> None:
+    warning = f"warning: {flags.partition('=')[0]} is empty, so it is ignored and leaves no record out\n"
+    created, printed = run(f"{COPY} Earliest {flags}"), run(f"{COPY} Earliest {flags} -o yaml")
+    assert [(result.exit_code, result.stderr) for result in (created, printed)] == [(0, warning)] * 2
+    assert operator.created == [yaml.safe_load(printed.stdout)["spec"]]
+    assert "select" not in operator.created[0]
+
+
+@pytest.mark.parametrize(("flag", "answer", "created"), [("", "y", 1), ("", "n", 0), ("--yes", "n", 1)])
+def test_a_terminal_is_asked_before_an_empty_selection_is_ignored(
+    monkeypatch: pytest.MonkeyPatch, operator: Operator, flag: str, answer: str, created: int
+) -> None:
+    result = typed(monkeypatch, f"{COPY} Earliest --where= --key-regex= --key a {flag}", answer)
+    assert result.exit_code == 1 - created
+    assert [spec["select"] for spec in operator.created] == [{"key": {"exact": ["a"]}}] * created

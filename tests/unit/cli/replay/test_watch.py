@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import shlex
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -12,6 +13,8 @@ from rich.console import Console
 
 from sluice.api.objects import ReplayJob, parse
 from sluice.cli.replay import watch as replay_watch
+from sluice.cli.replay.plan_output import print_plan
+from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.cli.replay.watch import (
     ProgressBar,
     describe_ending,
@@ -104,8 +107,8 @@ def test_piped_output_has_a_line_for_each_change_of_phase_reason_or_tenth(
     assert watch(monkeypatch, waits, waits, *runs, job(phase="Completed", **moved(100))) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0] == f"february: Pending, ClusterNotFound: {NO_CLUSTER}"
-    assert [line.split(",")[1] for line in lines[1:4]] == [" 11 %", " 20 %", " 100 %"]
-    assert lines[4:] == ["february: Completed, 1,200 records, 1 byte"]
+    assert [line.split(",")[1] for line in lines[1:3]] == [" 11 %", " 20 %"]
+    assert lines[3:] == ["february: Completed, 1,200 records, 1 byte"]
 
 
 def test_a_long_message_of_the_end_is_not_printed_twice(
@@ -175,3 +178,53 @@ def test_a_rewind_that_was_undone_before_it_was_applied_again_fails() -> None:
 
 def test_how_a_rewind_ended_is_what_its_condition_says() -> None:
     assert describe_ending(job(REWIND, phase="Completed", **ready("Completed", "m"))) == "february: Completed (m)"
+
+
+def test_a_reason_that_repeats_the_phase_is_left_out(capsys: pytest.CaptureFixture[str]) -> None:
+    replay_watch.ProgressLines().show(job(phase="AwaitingApproval", **ready("AwaitingApproval", "it needs 1 approval")))
+    print_plan(job(phase="Refused", **ready("Refused", "the target is compacted")))
+    assert capsys.readouterr().out.splitlines() == [
+        "february: AwaitingApproval, it needs 1 approval",
+        "february has no plan and is Refused: the target is compacted",
+    ]
+
+
+def unevaluated(source: dict[str, Any], select: dict[str, Any], **plan: Any) -> ReplayJob:
+    """A cancelled replay that has left out ten records, of which it couldn't evaluate six."""
+    value = {"cel": "value.carrier == 'UA'", "onError": "Exclude"}
+    spec = {
+        "source": {"topic": "departures", **source},
+        "target": {"topic": "again"},
+        "select": {"value": value, **select},
+    }
+    ranges = [{"partition": n, "start": 10 + n, "end": 50 + n, "shard": 0} for n in (0, 1)]
+    plan |= {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "sourceTopicId": "s", "targetTopicId": "t"}
+    problem = {"cause": "NotJSON", "records": 6, "partition": 1, "offset": 17, "reason": "it isn't JSON"}
+    progress = moved(40, filtered=10, unevaluated=6, expressionProblems=[problem])
+    return job(spec, phase="Cancelled", plan={**plan, "offsets": 80, "partitions": ranges}, **progress)
+
+
+def test_records_that_were_not_evaluated_come_with_the_command_that_lists_them(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    select = {"key": {"prefix": ["-a"]}, "headers": [{"name": "app", "exact": ["web"]}]}
+    times = {"fromTime": "2026-11-23T15:00:00Z", "toTime": "2026-11-23T19:00:00Z"}
+    watch(monkeypatch, unevaluated({"range": {"from": {"ago": "9h"}, "to": {"ago": "5h"}}}, select, **times))
+    count, cause, _, command, ending = capsys.readouterr().out.splitlines()
+    assert count == "the expression can't be evaluated for 6 records:"
+    assert cause == "  6 aren't JSON (NotJSON), such as offset 17 of partition 1: it isn't JSON"
+    assert shlex.split(command) == shlex.split(
+        "kubectl sluice topic search departures --cluster demo --from 2026-11-23T15:00:00Z --to 2026-11-23T19:00:00Z"
+        """ --key-prefix=-a --header app=web --where "value.carrier == 'UA'" --unevaluated All -n n"""
+    )
+    assert "4 left out, 6 not evaluated" in ending
+
+
+def test_the_command_says_where_it_differs_from_the_replay() -> None:
+    source = {"range": {"from": {"snapshot": "before"}}, "archive": {"name": "main"}}
+    *_, command, more, less = describe_unevaluated(
+        unevaluated(source, {"headers": [{"name": "a", "absent": True}]}), None
+    )
+    assert "--cluster demo --from offset:10 --to offset:51 --where" in command
+    assert "may list more" in more
+    assert "only what Kafka still has" in less

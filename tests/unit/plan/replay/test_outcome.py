@@ -94,7 +94,10 @@ def test_of_several_topics_those_that_had_nothing_in_the_range_are_named() -> No
 
 def test_what_lies_behind_the_range_is_said_to_be_unread() -> None:
     told = describe_outcome("again", plan(unread_from=10, to_time="2013-03-01T00:00:00Z"), progress(5))
-    assert "; nothing was read from offset 10 of partition 0 on: the records that Sluice looked at there are" in told
+    assert (
+        "; the range ends at offset 10 of partition 0, because the records that Sluice sampled from there on are"
+        in told
+    )
     assert "later than 2013-03-01T00:00:00Z" in told
 
 

@@ -21,7 +21,7 @@ from sluice.plan.replay.planning.plan_input import (
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.selection import selects_only_keyed
 from sluice.plan.start_warnings import DELETED, UNDATED, UNORDERED, warn_of_deleted_start, warn_of_undated_range
-from sluice.plan.text import name_items
+from sluice.plan.text import format_count, name_items
 from sluice.plan.times import describe_duration, format_day, format_rfc3339, guess_time, to_utc
 
 Ranges = Mapping[int, tuple[int, int]]
@@ -272,12 +272,12 @@ def describe_unread_offsets(plan: ReplayPlan) -> str | None:
         return None
     first, others = left[0], len(left) - 1
     where = f"partition {first.partition}{f' of {first.topic}' if first.topic else ''}"
-    more = f", nor from the ends of {others} more partition{'' if others == 1 else 's'}" if others else ""
+    more = f", and before the end of {format_count(others, 'more partition')}" if others else ""
     to_time = first.to_time or plan.to_time
     later = f"later than {format_rfc3339(to_utc(to_time))}" if to_time else "later than the range"
     return (
-        f"nothing was read from offset {first.unread_from} of {where} on{more}: the records that Sluice looked at there"
-        f" are {later}; spec.source.range.readToEnd reads all of them"
+        f"the range ends at offset {first.unread_from} of {where}{more}, because the records that Sluice sampled from"
+        f" there on are {later}; spec.source.range.readToEnd also checks the others for late arrivals"
     )
 
 

@@ -20,7 +20,7 @@ _PHRASES: Final = {
     ExpressionProblem.WRONG_TYPE: ("has a value of another type", "have a value of another type"),
     ExpressionProblem.OTHER: ("has another cause", "have other causes"),
 }
-"""What is wrong with one record, and with several, for each cause for which an expression has no result."""
+"""Singular and plural of each cause for which an expression has no result."""
 
 
 class ProblemCount(NamedTuple):

@@ -85,8 +85,9 @@ def test_what_was_not_read_is_told_briefly_when_the_replay_is_done() -> None:
     plan = plan_replay(spec(DAY), [observed(looked_at, looked_at, FULL)], NOW).plan
     assert plan is not None
     assert describe_unread_offsets(plan) == (
-        "nothing was read from offset 10 of partition 0 on, nor from the ends of 1 more partition: the records that"
-        " Sluice looked at there are later than 2026-12-23T00:00:00Z; spec.source.range.readToEnd reads all of them"
+        "the range ends at offset 10 of partition 0, and before the end of 1 more partition, because the records that"
+        " Sluice sampled from there on are later than 2026-12-23T00:00:00Z; spec.source.range.readToEnd also checks the"
+        " others for late arrivals"
     )
     whole = plan_replay(spec(DAY), [observed(replace(looked_at, tail=RangeTail(10, certain=True)))], NOW).plan
     assert whole is not None
