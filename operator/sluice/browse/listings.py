@@ -1,4 +1,4 @@
-"""Lists and describes what a cluster has: Kafka's view for one User, merged with the objects of Kubernetes.
+"""Lists and describes what a cluster has: Kafka's view for the person's Users, merged with the objects of Kubernetes.
 
 Without a session, or if Kafka doesn't answer, a result has the objects alone, and says so. ``kube`` and ``cluster`` are
 None if a file has the credentials.
@@ -11,11 +11,11 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from sluice.api.objects import Body, InvalidSpecError, Key, parse
+from sluice.browse.combined_reader import CombinedReader
 from sluice.browse.listings_groups import read_group_facts, read_group_rows
-from sluice.browse.listings_sources import OBJECTS_ALONE, ListingSources
+from sluice.browse.listings_sources import ListingSources
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.browse.group_views import GroupAnswers, GroupDetails, GroupListing, detail_group
 from sluice.plan.browse.topic_views import (
@@ -30,6 +30,7 @@ from sluice.plan.browse.topic_views import (
     summarise_schema,
     summarise_topic,
 )
+from sluice.plan.browse.user_rights import DESCRIBE_CLUSTER, KafkaRight
 from sluice.plan.group.members import DEAD
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.changes import desired_acls, principal
@@ -46,7 +47,7 @@ async def list_topics(
     """All topics of a cluster, internal ones too."""
     sources = ListingSources(kube, session, namespace, cluster)
     rows, _ = await _read_topics(sources, await sources.list_objects("Topic", needed=True), None)
-    return sources.sign(TopicListing(rows))
+    return await sources.sign(TopicListing(rows))
 
 
 async def describe_topic(
@@ -61,17 +62,16 @@ async def describe_topic(
     body = (await sources.list_objects("Topic", needed=True)).get(name)
     (row,), partitions = await _read_topics(sources, {name: body}, [name])
     if body is None and not row.in_kafka:
-        cause = "Kafka has no such topic" if row.in_kafka is False else sources.notes[-1].replace(OBJECTS_ALONE, "")
-        raise BrowseError(f"topic {name} has no Topic, and {cause}. kubectl sluice topic list shows the topics")
-    settings = None
-    if sources.session is not None and row.in_kafka:
-        with sources.optional("the topic's settings"):
-            values = (await sources.session.admin.describe_topic_configs({name: None})).get(name, {})
-            settings = tuple(SettingRow(key, value.value, value.overridden) for key, value in sorted(values.items()))
+        if row.in_kafka is None:
+            raise BrowseError(f"topic {name} can't be shown: {await sources.explain_absence()}")
+        raise BrowseError(
+            f"topic {name} has no Topic, and Kafka has no such topic. kubectl sluice topic list shows the topics"
+        )
+    settings = await _read_settings(sources, name) if row.in_kafka else None
     readers = await read_group_rows(sources, await sources.list_objects("ConsumerGroup"), name)
     groups = tuple(group for group in readers if not group.internal)
     access = await _read_access(sources, name)
-    return sources.sign(TopicDetails(row, partitions.get(name), settings, summarise_schema(body), groups, access))
+    return await sources.sign(TopicDetails(row, partitions.get(name), settings, summarise_schema(body), groups, access))
 
 
 async def list_groups(
@@ -80,7 +80,7 @@ async def list_groups(
     """All groups of a cluster, with their lag and dead letters."""
     sources = ListingSources(kube, session, namespace, cluster)
     bodies = await sources.list_objects("ConsumerGroup", needed=True)
-    return sources.sign(GroupListing(await read_group_rows(sources, bodies)))
+    return await sources.sign(GroupListing(await read_group_rows(sources, bodies)))
 
 
 async def describe_group_by_id(
@@ -98,17 +98,22 @@ async def describe_group(sources: ListingSources, name: str, body: Body | None) 
         BrowseError: it has no ConsumerGroup, and Kafka doesn't show it.
     """
     facts = GroupAnswers()
-    if sources.session is not None:
+    right = KafkaRight("Describe", "Group", (name,))
+    if (kafka := sources.kafka) is not None:
         with sources.surviving_kafka():
-            facts = await read_group_facts(sources, sources.session.admin, {name: body}, ages=True)
-    if body is None and facts.memberships.get(name, DEAD) == DEAD:
-        cause = "Kafka has no such group" if name in facts.memberships else sources.notes[-1].replace(OBJECTS_ALONE, "")
-        raise BrowseError(
-            f"you can see no ConsumerGroup for group {name}, and {cause}. kubectl sluice group list shows the groups."
-            " Name the namespace with -n, also for an id with a slash, or have kubectl sluice import CLUSTER write an"
-            " object for the group"
-        )
-    return sources.sign(detail_group(name, body, facts, datetime.now(UTC)))
+            facts = await read_group_facts(sources, kafka, right, {name: body}, ages=True)
+    if body is None:
+        if name not in facts.memberships:
+            raise BrowseError(f"group {name} can't be shown: {await sources.explain_absence()}")
+        if facts.memberships[name] == DEAD:
+            raise BrowseError(
+                f"you can see no ConsumerGroup for group {name}, and Kafka has no such group. kubectl sluice group list"
+                " shows the groups. Name the namespace with -n, also for an id with a slash"
+            )
+        sources.note_missing_objects("ConsumerGroup")
+        if kafka is not None:  # only a ConsumerGroup would tell of offsets that Kafka hides
+            kafka.note_limit(right, "the lag in topics")
+    return await sources.sign(detail_group(name, body, facts, datetime.now(UTC)))
 
 
 async def _read_topics(
@@ -117,35 +122,55 @@ async def _read_topics(
     """Rows and partitions of the named topics; for None, of all that Kafka shows or that have an object."""
     partitions: Partitions = {}
     missing: set[str] = set()
-    if sources.session is not None:
+    if sources.kafka is not None:
         with sources.surviving_kafka():
-            partitions, missing = await _read_partitions(sources, sources.session.admin, bodies, names)
+            partitions, missing = await _read_partitions(sources, sources.kafka, bodies, names)
     now = datetime.now(UTC)
     rows = [
         summarise_topic(name, bodies.get(name), partitions.get(name), now, missing=name in missing)
         async for name in iterate_cooperatively(sorted({*bodies, *partitions}))
     ]
+    if sources.kafka is None or any(row.object is None and not row.internal for row in rows):
+        sources.note_missing_objects("Topic")
     return tuple(rows), partitions
 
 
 async def _read_partitions(
-    sources: ListingSources, admin: KafkaAdmin, expected: Collection[str], names: list[str] | None
+    sources: ListingSources, kafka: CombinedReader, expected: Collection[str], names: list[str] | None
 ) -> tuple[Partitions, set[str]]:
     """The topics' partitions, and those ``expected`` topics of which Kafka says that they don't exist."""
-    topics = await admin.each_topic(names)
-    if names is None:  # only an answer by name tells a hidden topic from a missing one
-        topics.add(await admin.each_topic([name for name in expected if name not in topics.found]))
-    sources.note_errors("the partitions", "topic", topics.errors)
-    ends = await sources.read_ends(admin, topics.found)
-    sizes: dict[tuple[str, int, int | None], int] = {}
-    with sources.optional("sizes, which need Describe on the cluster"):
-        folders = await admin.describe_log_dirs()
-        sizes = {(one.topic, one.partition, one.broker): one.size_bytes for at in folders for one in at.replicas}
+    right = KafkaRight("Describe", "Topic", None if names is None else tuple(names))
+    topics = await sources.describe_topics(kafka, right, names)
+    if names is None:
+        kafka.note_limit(right, "the topics")
+        # Only an answer by name tells a hidden topic from a missing one.
+        topics.add(await sources.describe_topics(kafka, right, [name for name in expected if name not in topics.found]))
+    ends = await sources.read_ends(kafka, topics.found)
+    sizes = await _read_sizes(sources, kafka) if topics.found else {}
     partitions = {
         name: list_partition_rows(topic, ends, sizes)
         async for name, topic in iterate_cooperatively(topics.found.items())
     }
     return partitions, {name for name in expected if name not in topics.found and name not in topics.errors}
+
+
+async def _read_sizes(sources: ListingSources, kafka: CombinedReader) -> dict[tuple[str, int, int | None], int]:
+    """The bytes of each replica, by topic, partition and broker."""
+    with sources.optional(DESCRIBE_CLUSTER, "sizes are unknown"):
+        answers = await kafka.ask(DESCRIBE_CLUSTER, DESCRIBE_CLUSTER.names, lambda admin, _: admin.describe_log_dirs())
+        folders = next(iter(answers.values()))
+        return {(one.topic, one.partition, one.broker): one.size_bytes for at in folders for one in at.replicas}
+    return {}
+
+
+async def _read_settings(sources: ListingSources, topic: str) -> tuple[SettingRow, ...] | None:
+    right = KafkaRight("DescribeConfigs", "Topic", (topic,))
+    if (kafka := sources.kafka) is not None:
+        with sources.optional(right, "the topic's settings are unknown"):
+            answers = await kafka.ask(right, [topic], lambda admin, _: admin.describe_topic_configs({topic: None}))
+            values = next(iter(answers.values())).get(topic, {})
+            return tuple(SettingRow(key, value.value, value.overridden) for key, value in sorted(values.items()))
+    return None
 
 
 async def _read_access(sources: ListingSources, topic: str) -> tuple[TopicAccess, ...]:
@@ -161,16 +186,21 @@ async def _read_access(sources: ListingSources, topic: str) -> tuple[TopicAccess
         logins = [name, *user.status.principals]
         users |= {principal(login.removeprefix("User:")): f"{user.namespace}/{user.name}" for login in logins}
         declared |= desired_acls(user.spec, name)
-    if sources.session is not None:
-        with sources.optional("its ACLs"):
+    effect = "readers and writers are taken from the Users' specs instead of Kafka's ACLs"
+    if (kafka := sources.kafka) is None:
+        sources.notes.append(effect)
+    else:
+        with sources.optional(DESCRIBE_CLUSTER, effect):
             try:
-                access = list_access(topic, await sources.session.admin.describe_acls(), users)
+                acls = await kafka.ask(DESCRIBE_CLUSTER, DESCRIBE_CLUSTER.names, lambda admin, _: admin.describe_acls())
             except KafkaError as error:
                 if error.code != "SECURITY_DISABLED":
                     raise
                 sources.notes.append("Kafka has no authorizer, so every client that connects may read and write")
                 return (TopicAccess("User:*", None, ("*",), ("*",)),)
-            sources.notes.append("readers and writers are from Kafka's ACLs: super users, such as Sluice, need none")
+            access = list_access(topic, next(iter(acls.values())), users)
+            if any(one.user is None for one in access):
+                sources.note_missing_objects("User")
             return access
-    sources.notes.append("readers and writers are from the Users' specs: Kafka may have other ACLs, and super users")
+    sources.note_missing_objects("User")
     return list_access(topic, declared, users)

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, ready_condition
-from sluice.browse.session import KafkaSession
+from sluice.browse.combined_reader import CombinedReader
+from sluice.browse.session import KafkaSession, is_denied
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.object_views import SourcedView
+from sluice.plan.browse.rights_notes import as_sentence
+from sluice.plan.browse.user_rights import KafkaRight
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import name_in_kafka
@@ -23,18 +26,22 @@ if TYPE_CHECKING:
     from sluice.kube.client import Kube
 
 View = TypeVar("View", bound=SourcedView)
-OBJECTS_ALONE: Final = ", so this shows the objects alone"
+OBJECTS_ALONE: Final = ", so this view has only what Kubernetes knows"
 
 
 class ListingSources:
     """Reads for one listing, and collects its notes."""
 
     def __init__(self, kube: Kube | None, session: KafkaSession | None, namespace: str, cluster: Key | None) -> None:
-        self._kube, self._namespace, self._cluster = kube, namespace, cluster
-        self.session = session
+        self._kube, self._namespace, self._cluster, self._session = kube, namespace, cluster, session
+        self.kafka = None if session is None else CombinedReader(session)
         """None once Kafka has failed to answer."""
         self.notes: list[str] = []
         self._complete = session is not None
+        self._describers: dict[str, KafkaSession] = {}
+        self._unlisted: dict[str, str] = {}
+        """For each kind that the person may not list everywhere, the namespaces that are missing."""
+        self._missed: list[str] = []
         if session is None:
             self.notes.append(f"Kafka wasn't asked{OBJECTS_ALONE}")
 
@@ -51,10 +58,15 @@ class ListingSources:
                 bodies = await self._kube.list(API_VERSION, kind, scope)
                 break
             except ForbiddenError as error:
-                if error.code == 401 or (scope is not None and self.session is None and needed):
+                if error.code == 401 or (scope is not None and self.kafka is None and needed):
                     raise
-                self.notes.append(f"you may not list the {kind}s of {lack}, so these objects are missing")
+                self._unlisted[kind] = lack
         return index_by_kafka_name(body for body in bodies if next(clusters_of(body), None) == self._cluster)
+
+    def note_missing_objects(self, kind: str) -> None:
+        """Record that something in the view has no object of this kind, which may be one that the person can't list."""
+        if kind in self._unlisted and kind not in self._missed:
+            self._missed.append(kind)
 
     @contextmanager
     def surviving_kafka(self) -> Iterator[None]:
@@ -65,58 +77,113 @@ class ListingSources:
             if self._kube is None:
                 raise
             self.note_gap(f"Kafka didn't answer{OBJECTS_ALONE}: {self._explain(error)}")
-            self.session = None
+            self.kafka = None
 
     @contextmanager
-    def optional(self, what: str) -> Iterator[None]:
-        """Go on without ``what`` if Kafka fails within the block. A missing right leaves the listing complete."""
+    def optional(self, right: KafkaRight, effect: str) -> Iterator[None]:
+        """Go on if Kafka fails within the block, with this ``effect``. A missing right leaves the listing complete."""
         try:
             yield
         except KafkaError as error:
-            self.notes.append(f"Kafka didn't tell {what}: {self._explain(error)}")
-            self._complete &= _is_denied(error)
+            if self.kafka is not None and is_denied(error):
+                self.kafka.note_denial(right, effect)
+            else:
+                self.note_gap(f"{effect}: {self._explain(error)}")
 
     def note_gap(self, note: str) -> None:
         """Record that the listing is incomplete."""
         self.notes.append(note)
         self._complete = False
 
-    def note_errors(self, what: str, noun: str, errors: Mapping[Any, KafkaError]) -> None:
-        """Record that Kafka didn't tell ``what`` of some topics, partitions or groups."""
+    def note_denial(self, right: KafkaRight, effect: str) -> None:
+        """Record that the listing is incomplete because a right is missing."""
+        if self.kafka is not None:
+            self.kafka.note_denial(right, effect)
+        self._complete = False
+
+    def note_errors(self, what: str, resource: str, errors: Mapping[str, KafkaError], topics: tuple[str, ...] | None = None) -> None:
+        """Record that ``what`` is unknown for some topics or groups. ``topics`` are as in `KafkaRight`."""
+        if denied := sorted(name for name, error in errors.items() if is_denied(error)):
+            whose = "its" if len(denied) == 1 else "their"
+            self.note_denial(KafkaRight("Describe", resource, tuple(denied), topics), f"{whose} {what} are unknown")
+        self.note_failures(what, resource.lower(), {name: errors[name] for name in errors.keys() - denied})
+
+    def note_failures(self, what: str, noun: str, errors: Mapping[Any, KafkaError]) -> None:
+        """As `note_errors`, with Kafka's first error as the cause."""
         if errors:
-            cause = self._explain(next(iter(errors.values())))
-            self.note_gap(f"Kafka didn't tell {what} of {name_items(noun, sorted(map(str, errors)))}: {cause}")
+            cause = self._explain(errors[min(errors)])
+            self.note_gap(f"the {what} of {name_items(noun, sorted(map(str, errors)))} are unknown: {cause}")
 
     def _explain(self, error: KafkaError) -> str:
-        if self.session is not None and _is_denied(error):
-            return f"{self.session.identity} lacks the right ({error.code}). Use another User, or add that right"
-        return error.message if self.session is None else self.session.describe_error(error)
+        return error.message if self._session is None else self._session.describe_error(error)
+
+    async def explain_absence(self) -> str:
+        """The reason that Kafka has said nothing about the one topic or group that it was asked for."""
+        if self.kafka is not None and (denial := await self.kafka.explain_first_denial()):
+            return denial
+        return [*(self.kafka.failures if self.kafka else ()), *self.notes][-1].replace(OBJECTS_ALONE, "")
+
+    async def describe_topics(
+        self,
+        kafka: CombinedReader,
+        right: KafkaRight,
+        names: Collection[str] | None,
+        preferred: Collection[KafkaSession] = (),
+    ) -> ResultsByKey[str, TopicDescription]:
+        """The named topics, or for None all that the Users see. Topics that don't exist are left out."""
+        topics: ResultsByKey[str, TopicDescription] = ResultsByKey()
+        answered: set[str] = set()
+
+        async def describe(admin: KafkaAdmin, part: list[str] | None) -> ResultsByKey[str, TopicDescription]:
+            described = await admin.each_topic(part)
+            answered.update({*(part or ()), *described.found} - described.errors.keys())
+            return described
+
+        for session, described in reversed((await kafka.ask(right, names, describe, preferred)).items()):
+            topics.add(described)
+            self._describers |= dict.fromkeys(described.found, session)
+        unanswered = KafkaError("Kafka didn't answer the User that was asked")
+        errors = {name: topics.errors.get(name, unanswered) for name in {*(names or ()), *topics.errors} - answered}
+        self.note_errors("partitions and offsets", "Topic", errors)
+        return ResultsByKey(topics.found, errors)
 
     async def read_ends(
-        self, admin: KafkaAdmin, topics: Mapping[str, TopicDescription]
+        self, kafka: CombinedReader, topics: Mapping[str, TopicDescription]
     ) -> dict[TopicPartition, PartitionEnds]:
-        """Start and end of each partition whose leader answers, in two requests to each broker."""
-        places = [TopicPartition(name, part.id) for name, topic in topics.items() for part in topic.partitions]
-        starts = await admin.each_earliest_offset(places, topics)
-        ends = await admin.each_latest_offset(list(starts.found), topics)
-        self.note_errors("the offsets", "partition", starts.errors | ends.errors)
-        return {place: PartitionEnds(starts.found[place], end) for place, end in ends.found.items()}
+        """Start and end of each partition whose leader answers, asked as the User that has described its topic."""
+        shares: dict[KafkaSession, list[TopicPartition]] = {}
+        for name, topic in topics.items():
+            shares.setdefault(self._describers[name], []).extend(TopicPartition(name, p.id) for p in topic.partitions)
+        found: dict[TopicPartition, PartitionEnds] = {}
+        errors: dict[TopicPartition, KafkaError] = {}
 
-    def sign(self, view: View) -> View:
-        """The view with its cluster, its User and its notes."""
-        who = None if self.session is None else self.session.identity
-        own = [f"this is the view of {who}: Kafka leaves out what that user may not describe"] if who else []
-        cluster = None if self._cluster is None else f"{self._cluster.namespace}/{self._cluster.name}"
-        notes = tuple(dict.fromkeys([*own, *self.notes]))
-        return replace(view, cluster=cluster, seen_by=who, complete=self._complete, notes=notes)
+        async def read(admin: KafkaAdmin, places: list[TopicPartition]) -> None:
+            starts = await admin.each_earliest_offset(places, topics)
+            ends = await admin.each_latest_offset(list(starts.found), topics)
+            errors.update(starts.errors | ends.errors)
+            found.update({place: PartitionEnds(starts.found[place], end) for place, end in ends.found.items()})
+
+        await kafka.ask_each(shares, read)
+        self.note_failures("offsets", "partition", errors)
+        return found
+
+    async def sign(self, view: View) -> View:
+        """The view with its cluster, its Users and its notes."""
+        kafka = self.kafka
+        notes = [*self.notes, *(await kafka.list_notes() if kafka else ())]
+        for where in dict.fromkeys(self._unlisted[kind] for kind in self._missed):
+            kinds = " or ".join(f"{kind}s" for kind in self._missed if self._unlisted[kind] == where)
+            notes.append(f"you may not list the {kinds} of {where}, so these objects are missing")
+        return replace(
+            view,
+            cluster=None if self._cluster is None else f"{self._cluster.namespace}/{self._cluster.name}",
+            seen_by=kafka.identity if kafka else None,
+            complete=self._complete and not (kafka and kafka.failures),
+            notes=tuple(dict.fromkeys(map(as_sentence, notes))),
+        )
 
 
 def index_by_kafka_name(bodies: Iterable[Body]) -> dict[str, Body]:
     """Objects by their names in Kafka. Of two with one name, the ready one counts."""
     ordered = sorted(bodies, key=lambda body: ready_condition(body).get("status") == "True")
     return {name_in_kafka(body): body for body in ordered}
-
-
-def _is_denied(error: KafkaError) -> bool:
-    """Whether Kafka has refused for lack of an ACL."""
-    return (error.code or "").endswith("_AUTHORIZATION_FAILED")

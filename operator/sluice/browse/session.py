@@ -13,6 +13,7 @@ from sluice.kafka.wire.brokers import BrokerConnections
 
 if TYPE_CHECKING:
     from sluice.api.objects import Key
+    from sluice.browse.user_pool import UserPool
     from sluice.kafka.admin.client import KafkaAdmin
 
 
@@ -28,6 +29,11 @@ class NoRouteError(BrowseError):
     """The brokers can't be reached from here, neither directly nor through the API server."""
 
 
+def is_denied(error: KafkaError) -> bool:
+    """Whether Kafka has refused for lack of an ACL."""
+    return (error.code or "").endswith("_AUTHORIZATION_FAILED")
+
+
 class KafkaSession:
     """Clients of one Kafka. They connect when they are first used.
 
@@ -35,6 +41,8 @@ class KafkaSession:
         identity: whose credentials these are, for messages: ``User shop/auditor``, or ``the user in client.json``.
         cluster: the MessagingCluster; None if a file has the credentials, and no cluster was named.
         user: the User; None if a file has the credentials.
+        pool: the person's other Users; None if a file has the credentials.
+        expected_denial: the message for Kafka's refusal, if the User's ACLs don't cover the command's topic.
     """
 
     def __init__(
@@ -44,6 +52,8 @@ class KafkaSession:
         self._settings = settings
         self.identity = identity
         self.cluster = cluster
+        self.pool: UserPool | None = None
+        self.expected_denial: str | None = None
         self._admin: KafkaAdmin | None = None
         self._refusal: str | None = None
 
@@ -86,6 +96,11 @@ class KafkaSession:
 
     def describe_error(self, error: KafkaError) -> str:
         """The error as a message for the person: Kafka's refusals are about this session's user, not the operator."""
+        if error.code == "TOPIC_AUTHORIZATION_FAILED" and self.expected_denial is not None:
+            return self.expected_denial
+        what, found, _ = error.message.partition(": Sluice's own user lacks rights")
+        if found and is_denied(error):
+            return f"{self.identity} lacks the right for this request ({what}). Add the right to its ACLs"
         return error.message.replace("Sluice's own user", self.identity)
 
     async def close(self) -> None:

@@ -8,7 +8,8 @@ from contextlib import AsyncExitStack
 from itertools import cycle
 from typing import TYPE_CHECKING, Final
 
-from sluice.browse.session import BrowseError, KafkaSession
+from sluice.browse.combined_reader import CombinedReader
+from sluice.browse.session import BrowseError, KafkaSession, is_denied
 from sluice.browse.timeline_marks import MarkSources
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import LATEST, READ_COMMITTED, READ_UNCOMMITTED
@@ -17,8 +18,10 @@ from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.record_times import TimeReader
 from sluice.kafka.time_lookup import EARLIEST, NEWEST
 from sluice.plan.browse import timeline as plan
+from sluice.plan.browse.rights_notes import as_sentence
 from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, TopicTimeline
 from sluice.plan.browse.timeline_marks import MarkPlacer
+from sluice.plan.browse.user_rights import KafkaRight
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DISORDER_MS, RecordTimes, sample_offsets
 from sluice.plan.text import name_items
@@ -86,8 +89,9 @@ async def _read_once(
     end_ms: int | None,
     buckets: int,
 ) -> TopicTimeline:
-    topic = described.name
-    counter, sources = _OffsetCounter(session, described), MarkSources(kube, session, namespace, described)
+    topic, kafka = described.name, CombinedReader(session)
+    counter = _OffsetCounter(session, kafka, described)
+    sources = MarkSources(kube, session, kafka, namespace, described)
     buckets = max(2, min(buckets, max(_FEW_BUCKETS, _LOOKUPS // len(described.partitions))))
     reading = asyncio.create_task(sources.read())
     try:
@@ -105,15 +109,15 @@ async def _read_once(
         notes.append(f"records dated after {format_ms(newest)} are counted at that time: timestamps are milliseconds")
     elif newest is not None and not any(counts):
         notes.append("the topic's records lie outside of this range: leave out --from and --to to see them")
-    notes += [*counter.notes, *sources.notes]
+    notes = [*map(as_sentence, (*notes, *counter.notes, *sources.notes, *await kafka.list_notes()))]
     return TopicTimeline(topic, session.identity, edges, counts, method, complete, marks, notes)
 
 
 class _OffsetCounter:
     """Finds the times of a topic's offsets. ``left_out`` has the partitions without any, by the reason."""
 
-    def __init__(self, session: KafkaSession, topic: TopicDescription) -> None:
-        self._session, self._topic, self._topics = session, topic.name, {topic.name: topic}
+    def __init__(self, session: KafkaSession, kafka: CombinedReader, topic: TopicDescription) -> None:
+        self._session, self._kafka, self._topic, self._topics = session, kafka, topic.name, {topic.name: topic}
         self._numbers = [partition.id for partition in topic.partitions]
         self._errors: dict[int, KafkaError] = {}
         self._is_sparse = False
@@ -157,10 +161,11 @@ class _OffsetCounter:
             if not (await self._is_misled(curves, edges, open_end=end_ms is None) or blind):
                 return curves, edges, "lookup"
         except KafkaRefusedError as error:
-            self.notes.append(
-                "the bars are unchecked, so records behind a commit marker or a later record may be drawn too late: "
-                + self._session.describe_error(error)
-            )
+            effect = "the bars are unchecked: records behind a commit marker or a later record may be drawn too late"
+            if is_denied(error):
+                self._kafka.note_denial(KafkaRight("Read", "Topic", (self._topic,)), effect)
+            else:
+                self.notes.append(f"{effect} ({self._session.describe_error(error)})")
             return curves, edges, "unchecked"
         curves, exact = await self._trace_samples(curves, edges, guessed=False)
         edges = plan.choose_edges(curves, start_ms, end_ms, buckets)

@@ -8,17 +8,20 @@ from collections.abc import Awaitable
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
 
-from sluice.browse.session import KafkaSession
+from sluice.browse.combined_reader import CombinedReader
+from sluice.browse.session import KafkaSession, is_denied
 from sluice.journal.internal_topic import InternalTopic
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.plan.browse.timeline import TimelineMark
 from sluice.plan.browse.timeline_marks import Json, MarkPlacer
+from sluice.plan.browse.user_rights import KafkaRight
 from sluice.plan.group.snapshot import snapshot_cause, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
 from sluice.plan.text import format_count, name_items
 
 if TYPE_CHECKING:
+    from sluice.kafka.admin.client import KafkaAdmin
     from sluice.kube.client import Kube
 
 LEDGER: Final = "sluice-replay-ledger"
@@ -30,10 +33,18 @@ _SECONDS: Final = 5
 
 
 class MarkSources:
-    """The sources of one topic's marks. ``notes`` says which of them couldn't be read."""
+    """The sources of one topic's marks.
 
-    def __init__(self, kube: Kube | None, session: KafkaSession, namespace: str, topic: TopicDescription) -> None:
-        self._kube, self._session, self._namespace, self._topic = kube, session, namespace, topic
+    ``notes`` says which of them have failed. A missing right is noted only where an object shows that a mark is missing:
+    few Users may read Sluice's own topics, and the bars don't depend on them.
+    """
+
+    def __init__(
+        self, kube: Kube | None, session: KafkaSession, kafka: CombinedReader, namespace: str, topic: TopicDescription
+    ) -> None:
+        self._kube, self._session, self._kafka, self._namespace, self._topic = kube, session, kafka, namespace, topic
+        self._places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
+        self._group_right = KafkaRight("Describe", "Group", None, (topic.name,))
         self._groups: dict[str, dict[TopicPartition, int]] = {}
         self._objects: dict[str, list[Json]] = {"ReplayJob": [], "ConsumerGroup": []}
         self._entries: dict[str, bytes] = {}
@@ -47,6 +58,7 @@ class MarkSources:
             self._attempt("the positions in snapshots", self._read_entries(SNAPSHOTS)),
             *(self._attempt(f"{kind}s", self._read_objects(kind)) for kind in self._objects),
         )
+        await self._attempt("groups", self._find_hidden_groups())
         if self._kube is None or self._session.cluster is None:
             self.notes.append("ReplayJobs aren't read, since no MessagingCluster is named: add --cluster")
         self.notes.sort()
@@ -54,33 +66,58 @@ class MarkSources:
     async def _attempt(self, what: str, reading: Awaitable[None]) -> None:
         try:
             await asyncio.wait_for(reading, _SECONDS)
-        except (KafkaError, KubeError, TimeoutError) as error:
-            why = str(error).replace("Sluice's own user", self._session.identity) or f"no answer within {_SECONDS} s"
-            if isinstance(error, KafkaError) and error.code == "TOPIC_AUTHORIZATION_FAILED":
-                why = f"{self._session.identity} may not read Sluice's topics"
-            self.notes.append(f"{what} may be missing: {why}")
+        except KafkaError as error:
+            if not is_denied(error):
+                self.notes.append(f"{what} may be missing: {self._session.describe_error(error)}")
+        except (KubeError, TimeoutError) as error:
+            self.notes.append(f"{what} may be missing: {str(error) or f'no answer came within {_SECONDS} s'}")
 
     async def _read_groups(self) -> None:
-        admin = self._session.admin
+        errors: dict[str, KafkaError] = {}
+        for answers in (await self._kafka.ask(self._group_right, None, self._read_positions)).values():
+            self._groups |= answers.found
+            errors |= answers.errors
+        if failed := sorted(name for name in errors.keys() - self._groups if not is_denied(errors[name])):
+            why = self._session.describe_error(errors[failed[0]])
+            self.notes.append(f"{name_items('group', failed, 'are')} left out: {why}")
+        if self._kafka.is_cut(self._group_right):
+            self._kafka.note_limit(self._group_right, "the groups")
+
+    async def _read_positions(self, admin: KafkaAdmin, _: None) -> ResultsByKey[str, dict[TopicPartition, int]]:
         types = {name: kind for name, kind in (await admin.list_groups()).items() if not name.startswith("sluice-")}
-        places = [TopicPartition(self._topic.name, partition.id) for partition in self._topic.partitions]
-        answers = await admin.each_group_offsets({name: places for name, kind in types.items() if kind != SHARE})
-        self._groups = answers.found
+        answers = await admin.each_group_offsets({name: self._places for name, kind in types.items() if kind != SHARE})
         shares = await admin.each_share_offsets([name for name, kind in types.items() if kind == SHARE])
         for name, offsets in shares.found.items():
-            self._groups[name] = {place: at.start for place, at in offsets.items() if place in places}
-        if errors := answers.errors | shares.errors:
-            why = self._session.describe_error(errors[min(errors)])
-            self.notes.append(f"{name_items('group', sorted(errors), 'are')} left out: {why}")
+            answers.found[name] = {place: at.start for place, at in offsets.items() if place in self._places}
+        answers.errors |= shares.errors
+        return answers
+
+    async def _find_hidden_groups(self) -> None:
+        """Note the topic's ConsumerGroups that Kafka didn't list, if that is for lack of a right."""
+        unlisted = {status["groupId"] for status in self._list_statuses() if "groupId" in status} - self._groups.keys()
+        answers = await self._kafka.ask(
+            self._group_right, unlisted, lambda admin, part: admin.each_group_offsets(dict.fromkeys(part, self._places))
+        )
+        denied = {name for answer in answers.values() for name, error in answer.errors.items() if is_denied(error)}
+        if hidden := sorted(denied.difference(*(answer.found for answer in answers.values()))):
+            right = KafkaRight("Describe", "Group", tuple(hidden), (self._topic.name,))
+            self._kafka.note_denial(right, f"the timeline has no mark for {name_items('group', hidden)}")
 
     async def _read_entries(self, topic: str) -> None:
         """Keep the latest records of one of Sluice's topics that mention this topic's id."""
-        async with aclosing(InternalTopic(self._session.admin, lambda: None, topic, ()).records()) as records:
-            async for key, value in records:
-                name = (key or b"").decode(errors="replace")
-                self._entries.pop(name, None)
-                if value and self._topic.id.encode() in value:
-                    self._entries[name] = value
+
+        async def read(admin: KafkaAdmin, _: list[str]) -> dict[str, bytes]:
+            entries: dict[str, bytes] = {}
+            async with aclosing(InternalTopic(admin, lambda: None, topic, ()).records()) as records:
+                async for key, value in records:
+                    name = (key or b"").decode(errors="replace")
+                    entries.pop(name, None)
+                    if value and self._topic.id.encode() in value:
+                        entries[name] = value
+            return entries
+
+        for entries in (await self._kafka.ask(KafkaRight("Read", "Topic", (topic,)), [topic], read)).values():
+            self._entries |= entries
 
     async def _read_objects(self, kind: str) -> None:
         if self._kube is None or self._session.cluster is None:
@@ -88,12 +125,17 @@ class MarkSources:
         from sluice.api.base import API_VERSION
         from sluice.api.objects import clusters_of
 
-        try:
-            bodies = await self._kube.list(API_VERSION, kind)
-        except ForbiddenError:
-            bodies = await self._kube.list(API_VERSION, kind, self._namespace)
-            self.notes.append(f"{kind}s outside of namespace {self._namespace} are missing: you may not list them")
-        self._objects[kind] = [body for body in bodies if self._session.cluster in clusters_of(body)]
+        for scope in (None, self._namespace):
+            try:
+                bodies = await self._kube.list(API_VERSION, kind, scope)
+            except ForbiddenError as error:
+                if error.code == 401:
+                    raise
+            else:
+                self._objects[kind] = [body for body in bodies if self._session.cluster in clusters_of(body)]
+                return
+        if kind == "ReplayJob":
+            self.notes.append(f"you may not list the ReplayJobs of namespace {self._namespace}, so replays may be missing")
 
     def place(self, placer: MarkPlacer) -> list[TimelineMark]:
         """The marks of all that was read. A ReplayJob stands for its entries in the ledger."""
@@ -115,16 +157,14 @@ class MarkSources:
         marks += [mark for found in (*jobs.values(), *latest.values()) for mark in found]
         return marks + self._place_statuses(placer, {mark.name for mark in marks if mark.kind == "snapshot"})
 
-    def _place_statuses(self, placer: MarkPlacer, placed: set[str]) -> list[TimelineMark]:
-        """Marks of the snapshots that only ConsumerGroups' statuses tell, and a note on the groups that Kafka hides."""
+    def _list_statuses(self) -> list[Json]:
+        """The statuses of the ConsumerGroups that consume the topic."""
         statuses = [body.get("status") or {} for body in self._objects["ConsumerGroup"]]
-        statuses = [status for status in statuses if self._topic.id in status.get("topicIds", {}).values()]
-        hidden = sorted({status["groupId"] for status in statuses if "groupId" in status} - self._groups.keys())
-        self.notes.append(
-            f"groups that {self._session.identity} may not describe are missing"
-            + (f"; Kafka shows no positions of {name_items('group', hidden)}" if hidden else "")
-        )
-        names = [name for status in statuses for name in status.get("snapshots", {}).get("kept", ())]
+        return [status for status in statuses if self._topic.id in status.get("topicIds", {}).values()]
+
+    def _place_statuses(self, placer: MarkPlacer, placed: set[str]) -> list[TimelineMark]:
+        """Marks of the snapshots that only ConsumerGroups' statuses tell."""
+        names = [name for status in self._list_statuses() for name in status.get("snapshots", {}).get("kept", ())]
         return [
             placer.place("snapshot", name, "taken at this time", [int(snapshot_time(name).timestamp() * 1000)])
             for name in names

@@ -55,7 +55,7 @@ def run_status(
 async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Printout:
     where = "anywhere" if scope is None else f"in namespace {scope}"
     bodies, hidden = await _list_objects(kube, scope)
-    notes = [f"you may not list {', '.join(hidden)} {where}, so these objects are missing"] if hidden else []
+    notes = [f"You may not list {', '.join(hidden)} {where}, so these objects are missing."] if hidden else []
     running = [body for body in bodies if not is_finished(body)]
     code = 0 if not hidden and all(ready_condition(body).get("status") == "True" for body in running) else 1
     if output is not None:
@@ -155,7 +155,7 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
 
 
 async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
-    """The groups of each namespace and cluster, as a User of that namespace sees them, or else as their objects do."""
+    """The groups of each namespace and cluster, as the Users of that namespace see them, or else as their objects do."""
     places: dict[tuple[str, Key], list[Body]] = {}
     for body in groups:
         places.setdefault((body["metadata"]["namespace"], next(clusters_of(body))), []).append(body)
@@ -164,7 +164,7 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
     async def read(session: KafkaSession | None, namespace: str, cluster: Key) -> GroupListing:
         sources = ListingSources(kube, session, namespace, cluster)
         rows = await read_group_rows(sources, index_by_kafka_name(places[namespace, cluster]), others=False)
-        return sources.sign(GroupListing(rows))
+        return await sources.sign(GroupListing(rows))
 
     async def try_kafka(namespace: str, cluster: Key) -> GroupListing:
         need = KafkaNeed(KafkaAction.DESCRIBE)
@@ -175,7 +175,7 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
             cause = f"{cluster} didn't answer within {LAG_SECONDS:g} s. kubectl sluice group list waits longer"
         except (BrowseError, KafkaError, KubeError) as error:
             cause = str(error).split(", or name one with --user")[0]  # a flag that this command lacks
-        note = f"the lag is unknown: {cause}. kubectl sluice group show GROUP has the operator measure one group"
+        note = f"The lag is unknown: {cause}. With kubectl sluice group show GROUP, the operator measures one group."
         return replace(await read(None, namespace, cluster), notes=(note,))
 
     return await asyncio.gather(*(try_kafka(*place) for place in places))

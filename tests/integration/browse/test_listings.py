@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -100,7 +102,7 @@ async def test_what_rights_hide_is_unknown_and_not_missing(here: World, guarded:
             (True, 0, None),
         ]
         assert not topics.complete
-        assert any(f"{own}.closed: User {own}/viewer lacks the right" in note for note in topics.notes)
+        assert any(f"User {own}/viewer lacks the right Describe on topic {own}.closed," in note for note in topics.notes)
 
         details = await listings.describe_topic(*where, f"{own}.open")
         assert (details.settings, [group.lag for group in details.groups]) == (None, [None])
@@ -127,12 +129,65 @@ async def test_a_user_who_cant_tell_a_marker_from_a_record_sees_no_lag(here: Wor
             ("Dead", None, 0),
         ]
         assert not listing.complete
-        assert "Read on the topic" in listing.notes[-1]
+        assert any(f"lacks the right Read on topic {own}," in note for note in listing.notes)
 
         body = await here.kube.get(API_VERSION, "ConsumerGroup", own, "new")
         report = (await listings.describe_group(ListingSources(*where), f"{own}.new", body)).lag_report
         assert report is not None
         assert [(part.committed, part.end, part.records) for part in report.partitions] == [(None, 5, None)]
+
+
+async def run_command(here: World, *words: str) -> tuple[int | None, str, str]:
+    program = Path(sys.executable).with_name("sluice")
+    environment = {**os.environ, "KUBECONFIG": str(here.kubeconfig)}
+    pipe = asyncio.subprocess.PIPE
+    process = await asyncio.create_subprocess_exec(
+        program, *words, "-n", here.namespace, stdout=pipe, stderr=pipe, env=environment
+    )
+    out, err = await process.communicate()
+    return process.returncode, out.decode(), err.decode()
+
+
+async def test_a_colleagues_user_takes_nothing_off_the_screen(here: World, guarded: KafkaCluster) -> None:
+    own = here.namespace
+    orders, parcels, billing, split = (f"{own}.{name}" for name in ("nc-orders", "ship-out", "nc-billing", "nc-split"))
+    for name in (orders, parcels):
+        await topic(here, name, 1)
+        await asyncio.to_thread(produce, guarded, name, 30, THEN_MS)
+    await commit(here, billing, {TopicPartition(orders, 0): 27})
+    await commit(here, split, {TopicPartition(parcels, 0): 5})
+    await here.apply("ConsumerGroup", "split", {"groupId": split, "topics": [parcels]})
+    rights = {
+        "app": [allow(kind, f"{own}.nc-", "Read") for kind in ("Topic", "Group")],
+        "shipping": [allow(kind, f"{own}.ship-", "Read") for kind in ("Topic", "Group")]
+        + [allow("Topic", f"{own}.x", "Read"), {"resource": "Cluster", "operations": ["Describe"]}],
+    }
+    for name, acls in rights.items():
+        await here.settle(await here.apply("User", name, {"userName": f"{own}-{name}", "acls": acls}))
+
+    async with open_session(here.kube, own, here.cluster, KafkaNeed(KafkaAction.DESCRIBE), None) as session:
+        where = here.kube, session, own, here.cluster
+        assert session.identity == f"User {own}/shipping", "it sees most, and nothing of nc-billing"
+        topics = await listings.list_topics(*where)
+        assert [(row.name, row.offsets, bool(row.bytes)) for row in topics.topics] == [
+            (orders, 30, True),
+            (parcels, 30, True),
+        ]
+        assert topics.seen_by == f"Users {own}/app, {own}/shipping"
+        groups = await listings.list_groups(*where)
+        assert [row.lag for row in groups.groups if row.name in (billing, split)] == [3, None]
+        assert any(f"Describe on both group {split} and topic {parcels}" in note for note in groups.notes)
+        details = await listings.describe_topic(*where, orders)
+        assert [(row.name, row.lag) for row in details.groups] == [(billing, 3)]
+        report = (await listings.describe_group_by_id(*where, billing)).lag_report
+        assert report is not None
+        assert (report.records, report.partitions[0].seconds is None) == (3, False)
+
+    code, out, err = await run_command(here, "topic", "timeline", orders)
+    assert (code, billing in out, "note:" in err) == (0, True, False), err
+    for words in (("group", "show", billing), ("topic", "tail", orders)):
+        code, _, err = await run_command(here, *words, "--user", "shipping")
+        assert (code, f"User {own}/app has that right" in err, "AUTHORIZATION" in err) == (1, True, False), err
 
 
 async def test_a_kafka_that_cant_be_asked_leaves_the_objects(here: World, guarded: KafkaCluster) -> None:

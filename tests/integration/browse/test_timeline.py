@@ -146,7 +146,7 @@ async def test_a_partition_without_timestamps_is_said_to_be_left_out(
     write(kafka, topic, [START, -1], 2)
     found = await read(session, topic)
     assert (found.counts, found.complete) == ([1], False)
-    assert found.notes[0].startswith("partition 1 is left out")
+    assert found.notes[0].startswith("Partition 1 is left out")
 
 
 async def test_an_open_transaction_is_not_counted_and_is_named(kafka: KafkaCluster, session: KafkaSession) -> None:

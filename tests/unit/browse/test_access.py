@@ -17,7 +17,7 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
-from sluice.browse import access
+from sluice.browse import credentials
 from sluice.browse.access import (
     KafkaAction,
     KafkaNeed,
@@ -162,7 +162,7 @@ async def test_a_long_session_follows_its_secret(
     kube: Any, listener: socket.socket, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     listener.listen()
-    monkeypatch.setattr(access, "RENEWAL_SECONDS", 0)
+    monkeypatch.setattr(credentials, "RENEWAL_SECONDS", 0)
     kube.add_user("reader", "Read")
     async with open_session(kube, "shop", DEMO, READ, None) as session:
         admin = session.admin
@@ -232,15 +232,45 @@ async def test_a_named_user_that_cannot_serve_is_refused_with_the_remedy(kube: A
         await identify(kube, user=user)
 
 
-async def test_the_writer_is_chosen_only_if_there_is_just_one(kube: Any, listener: socket.socket) -> None:
+async def test_records_are_written_by_the_user_who_may_do_least_unless_one_is_named(
+    kube: Any, listener: socket.socket
+) -> None:
     listener.listen()
     write = KafkaNeed(KafkaAction.WRITE, "orders")
-    kube.add_user("till", "Write")
-    assert await identify(kube, write) == "User shop/till"
-    kube.add_user("web", "All")
-    with pytest.raises(BrowseError, match=r"several Users may write topic orders \(till.*web\)"):
-        await identify(kube, write)
-    assert await identify(kube, write, "shop/web") == "User shop/web"
+    kube.add_user("web", "Write")
+    kube.add_user("admin", "Write")
+    kube.bodies[-2]["spec"]["acls"][0]["name"] = "*"
+    assert await identify(kube, write) == "User shop/web"
+    assert await identify(kube, write, "shop/admin") == "User shop/admin"
+
+
+async def test_a_user_whose_listener_has_no_route_gives_way_to_the_next(kube: Any, listener: socket.socket) -> None:
+    listener.listen()
+    kube.add_user("reader", "Read")
+    kube.add_user("inside", "Read", listener="pods")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        kube.write_secret(bootstrap_servers=f"127.0.0.1:{closed.getsockname()[1]}")
+        assert await identify(kube) == "User shop/reader"
+
+
+async def test_a_user_without_acls_is_tried_only_on_an_external_kafka(kube: Any, listener: socket.socket) -> None:
+    listener.listen()
+    kube.add_user("plain")
+    kube.bodies[-2]["spec"]["acls"] = []
+    assert await identify(kube) == "User shop/plain"
+    del kube.bodies[0]["spec"]["external"]
+    with pytest.raises(NoUserError, match="Create a User"):
+        await identify(kube)
+
+
+async def test_a_user_beyond_its_tenants_prefixes_is_the_last_choice(kube: Any, listener: socket.socket) -> None:
+    listener.listen()
+    kube.add_user("greedy", "Read", ready="False")
+    kube.bodies[-2]["status"]["conditions"][0]["reason"] = "OutsideTenant"
+    assert await identify(kube) == "User shop/greedy"
+    kube.add_user("modest", "All")
+    assert await identify(kube) == "User shop/modest"
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 import typer
 
 from sluice.api.objects import Key
-from sluice.browse.access import UserCredentials, read_credentials
+from sluice.browse.credentials import UserCredentials, read_credentials
 from sluice.browse.session import BrowseError
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import describe_cli_error

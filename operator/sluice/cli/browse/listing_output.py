@@ -111,7 +111,7 @@ def format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
 
 def _note_hidden(count: int, shown: tuple[object, ...], noun: str) -> tuple[str, ...]:
     hidden = f"{format_count(count - len(shown), f'internal {noun}', 'are')} left out: --all lists everything"
-    return (*([hidden] if count > len(shown) else []), *([] if shown else [f"no {noun} was found"]))
+    return (*([f"{hidden}."] if count > len(shown) else []), *([] if shown else [f"No {noun} was found."]))
 
 
 def _list_faults(topic: TopicRow) -> str:

@@ -22,6 +22,7 @@ from sluice.cli.kubernetes import current_namespace, open_kubernetes
 from sluice.cli.printing import format_line, format_output, join_sections
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
+from sluice.plan.browse.rights_notes import as_sentence
 from sluice.plan.browse.safe_text import escape_controls
 
 
@@ -127,11 +128,11 @@ class _ListingReader:
             raise BrowseError(". ".join([str(error), *(cause[0].upper() + cause[1:] for cause in causes)])) from error
         except KafkaError as error:
             raise BrowseError(session.describe_error(error) if session else error.message) from error
-        view = replace(view, notes=(*view.notes, *causes))
+        view = replace(view, notes=(*view.notes, *map(as_sentence, causes)))
         if view.seen_by is not None:
             self._session, self._has_seen_kafka = session, True
         elif self._has_seen_kafka:
-            raise BrowseError("; ".join(causes or view.notes).replace(OBJECTS_ALONE, ""))
+            raise BrowseError(" ".join(causes or view.notes).replace(OBJECTS_ALONE, "").removesuffix("."))
         return view
 
     async def _connect(self) -> list[str]:

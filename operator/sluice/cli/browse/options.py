@@ -24,7 +24,7 @@ AsUser = Annotated[
     typer.Option(
         "--user",
         metavar="[NAMESPACE/]NAME",
-        help="User whose credentials are used. Default: one with the rights, whose Secret you may read.",
+        help="User whose credentials are used. Default: those with the rights, whose Secrets you may read.",
     ),
 ]
 ConfigFile = Annotated[

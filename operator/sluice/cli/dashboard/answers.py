@@ -24,6 +24,7 @@ EXPLAINED: Final = (BrowseError, KafkaError, KubeError, InvalidSpecError)
 _CONTROLS: Final = {
     "leave out --from and --to": "press All",
     "with --user [NAMESPACE/]NAME": "in the menu User",
+    "with --user": "in the menu User",
     "with --cluster NAMESPACE/NAME": "in the menu Cluster",
     "with --cluster": "in the menu Cluster",
     "with -n": "in the menu Namespace",

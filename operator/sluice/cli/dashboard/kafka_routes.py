@@ -39,6 +39,7 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
 from sluice.plan.browse.object_views import SourcedView
 from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.rights_notes import as_sentence
 from sluice.plan.browse.search_progress import OTHER_SCHEMAS, excludes_on_error, list_replay_flags, parse_unevaluated
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.schema.schema import Schema
@@ -94,7 +95,7 @@ class KafkaRoutes:
             try:
                 session = await stack.enter_async_context(self._connect(form, _LISTING))
             except (NoUserError, NoRouteError) as error:
-                reasons.append(str(error))
+                reasons.append(as_sentence(str(error)))
             view = await read(self._kube, session, form.namespace, form.cluster_key, *more)
         return answer_with(replace(view, notes=(*reasons, *view.notes)).as_json())
 

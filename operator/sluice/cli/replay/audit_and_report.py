@@ -23,7 +23,7 @@ from rich.text import Text
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay import Mode, ReplayPhase
-from sluice.browse.access import open_session_as, read_credentials
+from sluice.browse.credentials import open_session_as, read_credentials
 from sluice.browse.places import parse_key
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.connect import open_config_session

@@ -82,6 +82,7 @@ class GroupAnswers:
         share_lags: the lag of share groups as Kafka counts it, without records that were finished out of order.
         batches: the first batch with records at some positions.
         unread: positions so near the end that only commit markers may follow, where no batch could be read.
+        hidden: groups with a topic in which no User was allowed to see their offsets.
     """
 
     memberships: dict[str, Membership] = field(default_factory=dict)
@@ -91,11 +92,17 @@ class GroupAnswers:
     ends: dict[TopicPartition, PartitionEnds] = field(default_factory=dict)
     batches: dict[tuple[TopicPartition, int], BatchTime] = field(default_factory=dict)
     unread: set[tuple[TopicPartition, int]] = field(default_factory=set)
+    hidden: set[tuple[str, str]] = field(default_factory=set)
 
     def list_partitions(self, topic: str) -> list[TopicPartition]:
         """The partitions of a topic; none if Kafka didn't describe it."""
         described = self.topics.get(topic)
         return [TopicPartition(topic, part.id) for part in described.partitions] if described else []
+
+
+def is_internal_group(name: str, body: Body | None) -> bool:
+    """Whether Sluice keeps positions of its own in the group with this id and this ConsumerGroup."""
+    return body is None and name.startswith("sluice-")
 
 
 def list_group_topics(name: str, body: Body | None, facts: GroupAnswers) -> list[str]:
@@ -132,7 +139,7 @@ def measure_lag(place: TopicPartition, position: int | None, facts: GroupAnswers
 
 
 def _measure_topic(name: str, topic: str, facts: GroupAnswers, now: datetime) -> dict[TopicPartition, Lag]:
-    places = facts.list_partitions(topic)
+    places = [] if (name, topic) in facts.hidden else facts.list_partitions(topic)
     if (committed := facts.committed.get(name)) is None:
         return dict.fromkeys(places, UNKNOWN)
     lags = {
@@ -163,7 +170,7 @@ def summarise_group(name: str, body: Body | None, facts: GroupAnswers, now: date
     return GroupRow(
         name,
         None if body is None else summarise_object(body, now),
-        body is None and name.startswith("sluice-"),
+        is_internal_group(name, body),
         state,
         protocol,
         members,

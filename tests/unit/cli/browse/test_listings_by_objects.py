@@ -42,7 +42,7 @@ def test_without_a_user_listings_have_the_objects_and_say_that_kafka_is_missing(
         ("letters", 2, None),
         ("orders", 2, None),
     ]
-    assert "objects alone" in listed.stderr
+    assert "only what Kubernetes knows" in listed.stderr
     assert "Create a User" in listed.stderr
 
     shown = shop.command("topic", "show", "shop/orders")
@@ -92,7 +92,7 @@ def test_status_opens_with_the_cluster_and_has_the_lag_if_a_user_can_ask_kafka(s
     add_viewer(shop)
     shown = look(shop, "status")
     assert (shown.exit_code, last_row(shown)) == (0, ["billing", "Empty", "0", "0", "0", "shop/billing"])
-    assert "User shop/viewer" in shown.stderr
+    assert shown.stderr == ""
 
 
 def test_status_gives_up_on_a_silent_kafka_and_keeps_its_exit_code(shop, monkeypatch):
@@ -108,7 +108,7 @@ def test_status_shows_the_kinds_that_may_be_listed_and_isnt_green(shop):
     for flags in ((), ("-o", "json")):
         shown = shop.command("status", "-n", "shop", *flags, user="guest")
         assert (shown.exit_code, "orders" in shown.stdout) == (1, True)
-        assert "you may not list Erasures in namespace shop" in shown.stderr
+        assert "You may not list Erasures in namespace shop" in shown.stderr
 
 
 def test_a_watched_group_is_read_from_kafka_or_else_from_its_object(shop):
@@ -143,7 +143,7 @@ def test_credentials_that_kafka_refuses_leave_the_objects(shop, monkeypatch):
     refusing = MagicMock(**{"return_value.__aenter__.side_effect": refusal})
     monkeypatch.setattr("sluice.cli.browse.listing_session.open_session", refusing)
     listed = shop.command("topic", "list", "-n", "shop")
-    assert (listed.exit_code, "orders" in listed.stdout, "the password is wrong" in listed.stderr) == (3, True, True)
+    assert (listed.exit_code, "orders" in listed.stdout, "The password is wrong" in listed.stderr) == (3, True, True)
 
 
 def test_without_an_authorizer_everybody_may_read_and_write(shop, monkeypatch):

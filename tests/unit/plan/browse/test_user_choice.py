@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, allows_need, rank_users
+from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, cover_need, rank_users
+from sluice.plan.browse.user_rights import UserAcls, read_user_acls
 
 READ, WRITE, DESCRIBE = KafkaAction.READ, KafkaAction.WRITE, KafkaAction.DESCRIBE
 
@@ -34,7 +35,7 @@ def acl(name: str, *operations: str, **more: str) -> dict[str, Any]:
     ],
 )
 def test_acls_are_read_as_kafka_reads_them(acls: list[dict[str, Any]], action: KafkaAction, allowed: bool) -> None:
-    assert allows_need(acls, KafkaNeed(action, "orders")) is allowed
+    assert bool(cover_need(UserAcls("app", acls), KafkaNeed(action, "orders")).possible) is allowed
 
 
 def rank(need: KafkaNeed) -> list[str]:
@@ -46,13 +47,27 @@ def rank(need: KafkaNeed) -> list[str]:
         "support": [acl("orders", "Read")],
         "nobody": [],
     }
-    users = [{"metadata": {"name": name}, "spec": {"acls": rules}} for name, rules in acls.items()]
-    return [user["metadata"]["name"] for user in rank_users(users, need)]
+    return [user.name for user in rank_users([UserAcls(*user) for user in acls.items()], need)]
 
 
 def test_records_are_read_by_the_user_who_can_do_least() -> None:
     assert rank(KafkaNeed(READ, "orders")) == ["support", "reader", "billing", "admin"]
 
 
-def test_listings_are_those_of_the_user_who_sees_most() -> None:
-    assert rank(KafkaNeed(DESCRIBE)) == ["admin", "monitor", "reader", "billing", "support"]
+def test_a_listing_begins_with_the_user_who_sees_most() -> None:
+    assert rank(KafkaNeed(DESCRIBE)) == ["monitor", "reader", "admin", "billing", "support"]
+
+
+def test_a_timeline_is_drawn_by_a_user_who_may_also_read_the_topic() -> None:
+    assert rank(KafkaNeed(DESCRIBE, "orders")) == ["reader", "admin", "billing", "support", "monitor"]
+
+
+def test_users_that_kafka_may_refuse_come_last() -> None:
+    changed = {"metadata": {"name": "changed", "generation": 2}, "spec": {"acls": [acl("orders", "Read")]}}
+    users = [
+        read_user_acls(changed, {"observedGeneration": 1}),
+        UserAcls("from-one-host", [acl("orders", "Read", host="10.0.0.1")]),
+        UserAcls("not-from-one-host", [acl("orders", "Read"), acl("orders", "Read", permission="Deny", host="::1")]),
+        UserAcls("wide", [acl("*", "All")]),
+    ]
+    assert [user.name for user in rank_users(users, KafkaNeed(READ, "orders"))][:2] == ["wide", "changed"]

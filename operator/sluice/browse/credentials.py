@@ -1,0 +1,124 @@
+"""A User's credentials, which are read with the person's own rights, and the session that uses them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Body, Key, clusters_of, key_of
+from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
+from sluice.browse.route import open_route
+from sluice.browse.session import BrowseError, KafkaSession, NoUserError
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.manifests.client_config import is_secret_of_user
+from sluice.manifests.metadata import decode_secret
+
+RENEWAL_SECONDS: Final = 15.0
+"""A session reads the Secret again at this interval: a login that stays in use after a rotation would never end."""
+
+
+@dataclass(frozen=True)
+class UserCredentials:
+    """A User, with the name of its Secret and the settings in it."""
+
+    user: Key
+    cluster: Key
+    secret_name: str
+    settings: ConnectionSettings
+    body: Body = field(default_factory=dict, compare=False, repr=False)
+
+
+async def read_credentials(kube: Kube, user: Key, cluster: Key | None = None) -> UserCredentials:
+    """Read a User and its Secret, with the person's own rights.
+
+    Raises:
+        NoUserError: the person may not read one of the two, or the Secret has no usable credentials.
+        BrowseError: the User doesn't exist, or isn't of ``cluster``.
+    """
+    body = await _get_permitted(kube, API_VERSION, user)
+    if body is None:
+        raise BrowseError(
+            f"{user} doesn't exist: name another one (kubectl get users.sluice.dev -A lists them), as NAMESPACE/NAME"
+            " if it is in another namespace"
+        )
+    if cluster not in (None, own := next(clusters_of(body))):
+        raise BrowseError(f"{user} belongs to {own}: name a User of {cluster}")
+    return await read_user_secret(kube, body)
+
+
+@asynccontextmanager
+async def open_session_as(kube: Kube, credentials: UserCredentials) -> AsyncIterator[KafkaSession]:
+    """A session with these credentials, and with those that replace them in the Secret.
+
+    Raises:
+        NoUserError: the credentials can't be used.
+        NoRouteError: the brokers can't be reached.
+    """
+    async with AsyncExitStack() as stack:
+        try:
+            settings = await stack.enter_async_context(open_route(kube, credentials.cluster, credentials.settings))
+        except KafkaError as error:
+            raise NoUserError(f"{credentials.user} can't connect: {error}") from error
+        session = KafkaSession(settings, str(credentials.user), credentials.cluster, credentials.user)
+        stack.push_async_callback(session.close)
+        stack.callback(asyncio.create_task(_follow_secret(kube, session, credentials)).cancel)
+        yield session
+
+
+async def _follow_secret(kube: Kube, session: KafkaSession, credentials: UserCredentials) -> None:
+    """Give the session the Secret's newest credentials, and withdraw them while the person may not read it."""
+    route = session.settings.route
+    while True:
+        await asyncio.sleep(RENEWAL_SECONDS)
+        try:
+            former, credentials = credentials, await read_credentials(kube, credentials.user, credentials.cluster)
+        except BrowseError as error:
+            session.withdraw(str(error))
+        except KubeError:
+            continue  # the API server is away, which says nothing about the credentials
+        else:
+            session.settings = replace(credentials.settings, route=route)
+            if credentials != former:
+                await session.close()  # the admin client connects again, with the new login
+
+
+async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
+    """The credentials of this User. Raises `NoUserError` if the person may not read them, or they can't be used."""
+    user = key_of(body)
+    if body["spec"].get("authentication") == "External":
+        raise NoUserError(f"{user} has credentials that Sluice doesn't know: name a file that has them with --config")
+    name = (body.get("status") or {}).get("secretName", "")
+    secret = await _get_permitted(kube, "v1", Key("Secret", user.namespace, name)) if name else None
+    data = decode_secret(secret)
+    if secret is None or not is_secret_of_user(secret, user.namespace, user.name) or CONFIG_KEY not in data:
+        raise NoUserError(
+            f"{user} has no Secret with {CONFIG_KEY} yet: kubectl describe user.sluice.dev {user.name}"
+            f" -n {user.namespace} says why"
+        )
+    try:
+        settings = parse_connection(data[CONFIG_KEY])
+    except (ValueError, KafkaError) as error:
+        raise NoUserError(f"the Secret of {user} can't be used: {error}") from error
+    if settings.sasl_mechanism in TOKEN_MECHANISMS:
+        # Whoever writes that Secret mustn't choose which file or identity of this machine is sent where.
+        raise NoUserError(
+            f"{user} logs in by token: name a User with a certificate or password. For commands with --config, you can"
+            f" also save {CONFIG_KEY} of its Secret, and add sasl.oauthbearer.token.endpoint.url"
+        )
+    return UserCredentials(user, next(clusters_of(body)), name, settings, body)
+
+
+async def _get_permitted(kube: Kube, version: str, key: Key) -> Body | None:
+    try:
+        return await kube.get(version, *key)
+    except ForbiddenError as error:
+        if error.code == 401:
+            raise
+        raise NoUserError(f"you may not read {key}: ask for the right to get it, or name another User") from error

@@ -1,0 +1,183 @@
+"""The sessions of a person's Users with one cluster. Each is opened when it is first needed."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection
+from contextlib import AsyncExitStack
+from dataclasses import dataclass
+from typing import Final
+
+from sluice.api.objects import Key, ready_condition
+from sluice.browse.credentials import UserCredentials, open_session_as
+from sluice.browse.places import describe_similar_topics
+from sluice.browse.session import BrowseError, KafkaSession, NoUserError
+from sluice.browse.user_directory import UserDirectory, read_user_directory
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kube.client import Kube
+from sluice.plan.browse.rights_notes import recommend_users
+from sluice.plan.browse.user_choice import KafkaNeed, cover_need, describe_missing_user, rank_users
+from sluice.plan.browse.user_combination import UserCombination, assign_names, combine_users
+from sluice.plan.browse.user_rights import KafkaRight, UserAcls, read_user_acls
+
+DIRECTORY_SECONDS: Final = 30.0
+"""Age at which the Users are listed again, so that a live view follows their changes."""
+_IDLE_SECONDS: Final = 300.0
+_ATTEMPTS: Final = 3
+"""Choices that are tried in turn while Users fail to connect."""
+
+Shares = dict[KafkaSession, list[str] | None]
+"""The names to ask each session about; None for all that it sees."""
+
+
+@dataclass
+class _OpenSession:
+    session: KafkaSession
+    closing: AsyncExitStack
+    used_at: float
+
+
+class UserPool:
+    """Gives out the sessions that have a right. If the person has named a User, that is the only one."""
+
+    def __init__(self, kube: Kube, namespace: str, cluster: Key) -> None:
+        self._kube, self._namespace, self._cluster = kube, namespace, cluster
+        self._clock = asyncio.get_running_loop().time
+        self._directory: UserDirectory | None = None
+        self._listed_at = 0.0
+        self._open: dict[str, _OpenSession] = {}
+        self._first = ""
+        """The User of the session that the command got."""
+        self._choosing = asyncio.Lock()
+        self.named: UserAcls | None = None
+
+    async def open_best(self, need: KafkaNeed) -> KafkaSession:
+        """The session of the best User for the need, or of the next one if that User can't connect."""
+        directory, failures = await self._read_directory(), []
+        ranked = [user.name for user in rank_users(directory.users, need)]
+        for name in ranked:
+            for credentials in await directory.read_secrets([name]):
+                try:
+                    self._first = name
+                    return await self._open_session(credentials)
+                except BrowseError as error:
+                    directory.note_connections({name: error})
+                    failures.append(error)
+            if len(failures) == _ATTEMPTS:
+                break
+        if failures:
+            raise failures[0]
+        obstacles = ["you may not list the Users there"] if directory.is_hidden else directory.list_obstacles(ranked)
+        why = describe_missing_user(self._namespace, str(self._cluster), need, obstacles)
+        typo = need.topic and await describe_similar_topics(self._kube, self._namespace, self._cluster, need.topic)
+        raise NoUserError(f"{typo} Otherwise, {why}" if typo else why)
+
+    async def open_named(self, credentials: UserCredentials, need: KafkaNeed) -> KafkaSession:
+        """The session of a User that the person has named. Kafka decides whether it has the right, not its spec."""
+        self.named = read_user_acls(credentials.body, ready_condition(credentials.body))
+        self._first = credentials.user.name
+        session = await self._open_session(credentials)
+        if need.topic is not None and not cover_need(self.named, need).certain:
+            advice = await self.recommend(need.right) or "Add that right to its ACLs"
+            session.expected_denial = f"{session.identity} lacks the right {need.right}. {advice}"
+        return session
+
+    async def share_out(
+        self, right: KafkaRight, names: Collection[str] | None, preferred: Collection[KafkaSession] = ()
+    ) -> tuple[Shares, UserCombination]:
+        """Divide names among connected sessions that have the right on them, beginning with the ``preferred`` ones.
+
+        A name on which no User has the right goes to some session, since Kafka may have ACLs that no spec shows.
+
+        Raises:
+            KafkaError: no User can connect.
+        """
+        if self.named is not None:
+            shares: Shares = {self._open[self._first].session: None if names is None else sorted(names)}
+            return shares, combine_users([self.named], right)
+        async with self._choosing:
+            await self._close_idle_sessions()
+            directory, failures = await self._read_directory(), []
+            wanted = {session.user.name for session in preferred if session.user}
+            for attempts_left in range(_ATTEMPTS, -1, -1):
+                combination = await directory.combine(right)
+                usable = [user for user in directory.users if user.name not in directory.obstacles]
+                users = [*(user for user in usable if user.name in wanted), *combination.users]
+                if not attempts_left:  # do with those that have connected
+                    users = [user for user in users if user.name in self._open]
+                if not (parts := self._divide(users, right, names, usable)):
+                    break
+                errors = await asyncio.gather(*(self._connect(directory, name) for name in parts))
+                directory.note_connections(dict(zip(parts, errors, strict=True)))
+                failures += filter(None, errors)
+                if not any(errors):
+                    return {self._open[name].session: part for name, part in parts.items()}, combination
+            self._directory = None  # the next reading tries all Users again
+        if failures and isinstance(failures[0], KafkaError):
+            raise failures[0]
+        raise KafkaUnreachableError(str(failures[0]) if failures else "none of the Users can be used any more")
+
+    def _divide(
+        self, users: list[UserAcls], right: KafkaRight, names: Collection[str] | None, usable: list[UserAcls]
+    ) -> dict[str, list[str] | None]:
+        """The names for each User. The result is empty if no User is left to ask."""
+        still_usable = {user.name for user in usable}
+        spare = [name for name in (*self._open, *(user.name for user in users)) if name in still_usable][:1]
+        if names is None:
+            return dict.fromkeys([user.name for user in users] or spare)
+        parts = assign_names(users, right, names)
+        for name in spare if None in parts else ():
+            parts[name] = [*parts.get(name, ()), *parts[None]]
+        return {name: part for name, part in parts.items() if name is not None}
+
+    async def _connect(self, directory: UserDirectory, name: str) -> BrowseError | KafkaError | None:
+        """Open a User's session if necessary, and see that Kafka accepts it. Returns the error if it doesn't."""
+        try:
+            if name not in self._open:
+                for credentials in await directory.read_secrets([name]):
+                    await self._open_session(credentials)
+            if name not in self._open:
+                return NoUserError(directory.obstacles[name])
+            self._open[name].used_at = self._clock()
+            await self._open[name].session.admin.broker_ids()
+        except (BrowseError, KafkaError) as error:
+            return error
+        return None
+
+    async def recommend(self, right: KafkaRight) -> str | None:
+        """Advice that names a usable User with a right that the named User lacks; None if there is no such User."""
+        directory = await self._read_directory()
+        if self._open[self._first].session.user == Key("User", self._namespace, self._first):
+            directory.obstacles[self._first] = f"{self._first} lacks the right"
+        return recommend_users(self._namespace, (await directory.combine(right)).users, right)
+
+    async def list_obstacles(self, right: KafkaRight) -> list[str]:
+        """The reasons that the Users which would add to the usable ones can't be used."""
+        directory = await self._read_directory()
+        usable = (await directory.combine(right)).users
+        unusable = [user for user in directory.users if user.name in directory.obstacles]
+        return directory.list_obstacles(user.name for user in combine_users([*usable, *unusable], right).users)
+
+    async def aclose(self) -> None:
+        """Close all sessions."""
+        opened, self._open = self._open, {}
+        await asyncio.gather(*(one.closing.aclose() for one in opened.values()))
+
+    async def _read_directory(self) -> UserDirectory:
+        if self._directory is None or self._clock() - self._listed_at > DIRECTORY_SECONDS:
+            self._directory = await read_user_directory(self._kube, self._namespace, self._cluster)
+            self._listed_at = self._clock()
+        return self._directory
+
+    async def _open_session(self, credentials: UserCredentials) -> KafkaSession:
+        closing = AsyncExitStack()
+        session = await closing.enter_async_context(open_session_as(self._kube, credentials))
+        session.pool = self
+        self._open[credentials.user.name] = _OpenSession(session, closing, self._clock())
+        return session
+
+    async def _close_idle_sessions(self) -> None:
+        """Keep a view that stays live for days from collecting the sessions of all Users that it has ever asked."""
+        for name, one in list(self._open.items()):
+            if name != self._first and self._clock() - one.used_at > _IDLE_SECONDS:
+                await self._open.pop(name).closing.aclose()

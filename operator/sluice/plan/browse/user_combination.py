@@ -1,0 +1,113 @@
+"""The Users whose views a listing combines.
+
+A new User must never hide what the earlier ones showed, although only a few Users can be asked. So Users get their
+places in the order of their creation, and lose them only to a User that has the right wherever they have it.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from sluice.plan.browse.user_rights import KafkaRight, NameCoverage, UserAcls, list_sample_names
+
+MOST_USERS: Final = 10
+"""Users that are combined for one right. Each needs its own connections to the brokers."""
+
+
+@dataclass(frozen=True)
+class UserCombination:
+    """The Users to ask, with the one that sees most first.
+
+    Attributes:
+        relied_on: the Users that had a place at some time. If one of them can't be used, the choice has to be made
+            again without it.
+        left_out: the number of Users that may see more, and got no place.
+        sees_all: whether the chosen Users certainly have the right on all the names.
+    """
+
+    users: tuple[UserAcls, ...]
+    relied_on: tuple[str, ...]
+    left_out: int
+    sees_all: bool
+
+
+class _Candidate(NamedTuple):
+    user: UserAcls
+    names: NameCoverage
+    topics: NameCoverage
+
+    def includes(self, other: _Candidate) -> bool:
+        return self.names.includes(other.names) and self.topics.includes(other.topics)
+
+
+def combine_users(
+    users: Sequence[UserAcls], right: KafkaRight, unusable: Collection[str] = (), most: int = MOST_USERS
+) -> UserCombination:
+    """At most ``most`` Users that together have the right on as many of its names as their order allows."""
+    names = list_sample_names(users, right.resource) if right.names is None else sorted(set(right.names))
+    topics = list_sample_names(users, "Topic") if right.resource == "Group" else []
+    needed = sorted(set(right.topics or topics))
+    candidates = [
+        _Candidate(user, user.cover(right.operation, right.resource, names), user.cover("Describe", "Topic", topics))
+        for user in sorted(users, key=lambda user: (user.created, user.name))
+        if user.name not in unusable and (not right.topics or user.cover("Describe", "Topic", needed).possible)
+    ]
+    candidates = [one for one in candidates if one.names.possible]
+    chosen, relied_on, waiting = _give_places(_drop_all_but_widest(candidates), most)
+    chosen.sort(key=lambda one: (-one.topics.possible.bit_count(), -one.names.possible.bit_count()))
+    seen = 0
+    for one in chosen:
+        if one.user.cover("Describe", "Topic", needed).certain.bit_count() == len(needed):
+            seen |= one.names.certain
+    left_out = sum(not any(one.includes(other) for one in chosen) for other in waiting)
+    return UserCombination(tuple(one.user for one in chosen), tuple(relied_on), left_out, seen.bit_count() == len(names))
+
+
+def assign_names(users: Sequence[UserAcls], right: KafkaRight, names: Collection[str]) -> dict[str | None, list[str]]:
+    """The names to ask each User about. Those on which none of the Users has the right are under None.
+
+    One User that certainly has the right is enough for a topic. Of a group, each User may see other offsets.
+    """
+    ordered = sorted(names)
+    coverages = {user.name: user.cover(right.operation, right.resource, ordered) for user in users}
+    shares: dict[str | None, list[str]] = {}
+    for index, name in enumerate(ordered):
+        certain = [user for user, coverage in coverages.items() if coverage.certain >> index & 1]
+        possible = [user for user, coverage in coverages.items() if coverage.possible >> index & 1]
+        asked: Sequence[str | None] = certain[:1] if certain and right.resource != "Group" else possible
+        for user in asked or [None]:
+            shares.setdefault(user, []).append(name)
+    return shares
+
+
+def _drop_all_but_widest(candidates: list[_Candidate]) -> list[_Candidate]:
+    """Only the User that sees all that the others see, if there is one. Then the others' Secrets needn't be read."""
+    widest = candidates[:1]
+    for one in candidates:
+        if one.includes(widest[0]) and not widest[0].includes(one):
+            widest = [one]
+    return widest if all(widest[0].includes(one) for one in candidates) else candidates
+
+
+def _give_places(candidates: list[_Candidate], most: int) -> tuple[list[_Candidate], list[str], list[_Candidate]]:
+    """The chosen Users, the names of all that had a place, and those that still wait for one."""
+    chosen: list[_Candidate] = []
+    waiting: list[_Candidate] = []
+    queue, placed = deque(candidates), []
+    while queue:
+        new = queue.popleft()
+        if any(one.includes(new) for one in chosen):
+            continue
+        kept = [one for one in chosen if not new.includes(one)]
+        if len(kept) >= most:
+            waiting.append(new)
+            continue
+        if len(kept) + 1 < len(chosen):  # places have become free
+            queue.extendleft(reversed(waiting))
+            waiting = []
+        chosen = [*kept, new]
+        placed.append(new.user.name)
+    return chosen, placed, waiting

@@ -1,0 +1,154 @@
+"""Commands in a namespace that has a User for each application."""
+
+import json
+
+import pytest
+
+from sluice.plan.browse.user_combination import MOST_USERS
+from tests.simulation.simulation import OPERATOR_PRINCIPAL, Simulation
+from tests.simulation.subjects.cluster import CLUSTER_REF, ExternalCluster
+
+CLUSTER_ACL = {"resource": "Cluster", "operations": ["Describe"]}
+VIEWER = [
+    {"resource": "Topic", "name": "*", "operations": ["Describe", "DescribeConfigs"]},
+    {"resource": "Group", "name": "*", "operations": ["Describe"]},
+    CLUSTER_ACL,
+]
+
+
+def allow(prefix, kinds=("Topic", "Group")):
+    return [{"resource": kind, "name": prefix, "pattern": "Prefixed", "operations": ["Read"]} for kind in kinds]
+
+
+def add_user(shop, name, acls):
+    shop.apply("User", "shop", name, {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls})
+    shop.wait(3)
+
+
+def add_flow(shop, topic, group, lag):
+    shop.kafka.create_topic(topic, 1)
+    shop.kafka.produce(topic, 0, *["record"] * 30)
+    shop.kafka.commit(group, {(topic, 0): 30 - lag})
+
+
+def add_group(shop, name, *topics):
+    shop.apply("ConsumerGroup", "shop", name, {"clusterRef": CLUSTER_REF, "topics": list(topics)})
+    shop.wait(3)
+
+
+@pytest.fixture
+def shop():
+    with Simulation([ExternalCluster], 1) as simulation:
+        add_flow(simulation, "nc-orders", "nc-billing", 3)
+        add_flow(simulation, "ship-parcels", "ship-labels", 20)
+        add_user(simulation, "nc-app", allow("nc-"))
+        add_user(simulation, "nc-shipping", [*allow("ship-"), *allow("more-"), CLUSTER_ACL])
+        yield simulation
+
+
+def run(shop, line, **options):
+    result = shop.command(*line.split(), "-n", "shop", **options)
+    print(line, result.exit_code, result.output, sep="\n")
+    assert "AUTHORIZATION" not in result.output
+    return result
+
+
+def read(shop, line, **options):
+    return json.loads(run(shop, f"{line} -o json", **options).stdout)
+
+
+def list_lags(shop, **options):
+    return {row["name"]: row["lag"] for row in read(shop, "group list", **options)["groups"]}
+
+
+def test_each_view_takes_the_users_that_cover_it(shop):
+    assert "3 records in 1 partition" in run(shop, "group show nc-billing").stdout
+    assert list_lags(shop) == {"nc-billing": 3, "ship-labels": 20}
+    topics = read(shop, "topic list")
+    assert [(row["offsets"], row["bytes"] > 0) for row in topics["topics"]] == [(30, True)] * 2
+    assert topics["notes"] == ["This view has only the topics that Users shop/nc-app, shop/nc-shipping may describe."]
+    assert [(row["name"], row["lag"]) for row in read(shop, "topic show nc-orders")["groups"]] == [("nc-billing", 3)]
+    add_group(shop, "nc-billing", "nc-orders")
+    add_group(shop, "ship-labels", "ship-parcels")
+    status = run(shop, "status")
+    assert ([line.split()[3] for line in status.stdout.splitlines()[-2:]], status.stderr) == (["3", "20"], "")
+
+
+def test_with_a_viewer_nothing_is_missing_and_so_there_is_no_note(shop):
+    add_user(shop, "viewer", VIEWER)
+    for line in ("topic list", "group list", "topic show nc-orders", "group show nc-billing", "topic timeline nc-orders"):
+        view = read(shop, line)
+        assert (view["complete"], [note for note in view["notes"] if "internal" not in note]) == (True, []), line
+    assert list_lags(shop) == {"nc-billing": 3, "ship-labels": 20}, "telling a lag of 3 from markers needs nc-app"
+
+
+def test_a_timeline_marks_the_groups_of_all_users_and_names_those_that_none_may_see(shop):
+    shop.kafka.commit("audit", {("nc-orders", 0): 1})
+    add_group(shop, "audit", "nc-orders")
+    assert read(shop, "topic timeline nc-orders")["notes"][0] == (
+        "You can use no User that has the right Describe on both group audit and topic nc-orders, so the timeline has"
+        " no mark for group audit."
+    )
+    add_user(shop, "audit", [*allow("audit", ["Group"]), *allow("nc-orders", ["Topic"])])
+    timeline = read(shop, "topic timeline nc-orders")
+    assert ([mark["name"] for mark in timeline["marks"]], timeline["notes"]) == (["audit", "nc-billing"], [])
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "group show nc-billing",
+        "topic show nc-orders",
+        "topic tail nc-orders",
+        "topic search nc-orders --key 1",
+        "topic timeline nc-orders",
+    ],
+)
+def test_a_named_user_is_respected_and_the_error_names_one_that_would_work(shop, line):
+    refused = run(shop, f"{line} --user nc-shipping")
+    assert (refused.exit_code, refused.stdout) == (1, "")
+    assert "User shop/nc-shipping lacks the right" in refused.stderr
+    assert "User shop/nc-app has that right: choose it with --user" in refused.stderr
+
+
+def test_offsets_that_no_single_user_may_see_are_unknown_rather_than_absent(shop):
+    shop.kafka.commit("nc-tracking", {("ship-parcels", 0): 5})
+    add_group(shop, "nc-tracking", "ship-parcels")
+    group = read(shop, "group show nc-tracking --user nc-app")
+    assert (group["lagReport"]["partitions"], group["complete"]) == ([], False)
+    groups = read(shop, "group list")
+    assert any("Describe on both group nc-tracking and topic ship-parcels" in note for note in groups["notes"])
+    assert (groups["complete"], groups["groups"][1]["lag"]) == (False, None)
+
+
+@pytest.mark.parametrize("obstacle", ["has no Secret that you may read", "can't connect to Kafka"])
+def test_a_viewer_that_cannot_be_used_takes_nothing_away(shop, obstacle):
+    add_user(shop, "viewer", VIEWER)
+    if "Secret" in obstacle:
+        shop.kubernetes.allows = lambda user, request: user["username"] != "guest" or request.get("name") != "viewer-kafka"
+    else:
+        shop.operator.kill()
+        shop.kafka.set_password("viewer", None)
+    groups = read(shop, "group list", user="guest")
+    assert [row["lag"] for row in groups["groups"]] == [3, 20]
+    assert f"1 User with more rights can't be used: viewer {obstacle}." in groups["notes"]
+
+
+def test_a_list_connects_as_a_bounded_number_of_users_and_says_so(shop):
+    for number in range(MOST_USERS + 2):
+        add_flow(shop, f"app{number}.events", f"app{number}.reader", 15)
+        add_user(shop, f"app{number}", allow(f"app{number}."))
+    principals, usual = set(), shop.kafka.before_request
+    shop.kafka.before_request = lambda call: (principals.add(call.principal), usual(call))[1]
+    groups = read(shop, "group list")
+    assert len(principals - {OPERATOR_PRINCIPAL}) == MOST_USERS
+    assert sum(row["lag"] is not None for row in groups["groups"]) == MOST_USERS
+    assert f"at most {MOST_USERS} Users, and left out 4 more" in groups["notes"][-1]
+    assert "15 records" in run(shop, f"group show app{MOST_USERS + 1}.reader").stdout
+
+
+def test_a_live_view_goes_on_when_one_of_its_users_is_deleted(shop):
+    client = shop.kubernetes.client("admin")
+    shop.loop.call_later(3, shop.loop.create_task, client.delete("sluice.dev/v1alpha1", "User", "shop", "nc-shipping"))
+    last = run(shop, "group list -w", ctrl_c=70).stdout.split("GROUP ")[-1]
+    assert ("nc-billing" in last, "ship-labels" in last) == (True, False)
