@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from e2e.support import kafka, objects
@@ -39,6 +41,13 @@ def test_a_group_starts_at_the_first_record_whatever_its_clients_say(trio: Kafka
     trio.space.wait_ready("consumergroup", "departure-board")
     latest = trio.client("auditor") | {"auto.offset.reset": "latest"}
     assert kafka.consume_as_group(latest, "departure-board", "departures-february", 100) == 100
+
+
+def test_the_viewer_sees_topics_with_their_sizes(trio: KafkaCluster) -> None:
+    trio.space.wait_ready("user.sluice.dev", "viewer")
+    listing = json.loads(trio.space.run("sluice", "topic", "list", "--cluster", trio.name, "-o", "json"))
+    sized = {row["name"] for row in listing["topics"] if row["bytes"] is not None}
+    assert sized >= {"departures", "departures-february"}
 
 
 def test_the_examples_are_all_accepted_by_the_api_server(environment: Environment, space: Kubectl) -> None:

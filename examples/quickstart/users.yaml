@@ -53,3 +53,23 @@ spec:
     - resource: Group
       name: departure-board
       operations: [Read]
+---
+# Sees every topic and group, but no record. kubectl sluice and the dashboard use it for their lists.
+apiVersion: sluice.dev/v1alpha1
+kind: User
+metadata:
+  name: viewer
+  namespace: sluice-demo
+spec:
+  clusterRef:
+    name: demo
+  authentication: TLS
+  acls:
+    - resource: Topic
+      name: "*"
+      operations: [Describe, DescribeConfigs]
+    - resource: Group
+      name: "*"
+      operations: [Describe]
+    - resource: Cluster
+      operations: [Describe]

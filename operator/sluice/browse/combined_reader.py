@@ -113,7 +113,7 @@ class CombinedReader:
 
     async def list_notes(self) -> list[str]:
         """A note for each missing right, and the remedy once. There is none if nothing is missing."""
-        notes = [f"this view has only {shown} that {self.identity} may describe" for shown in self._limits.values()]
+        notes = [f"this view covers only {shown} that {self.identity} may describe" for shown in self._limits.values()]
         needs_rights = False
         for right, effects in self._denials.items():
             cause, advice = await self._describe_denial(right, effects)

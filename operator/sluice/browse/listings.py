@@ -112,7 +112,7 @@ async def describe_group(sources: ListingSources, name: str, body: Body | None) 
             )
         sources.note_missing_objects("ConsumerGroup")
         if kafka is not None:  # only a ConsumerGroup would tell of offsets that Kafka hides
-            kafka.note_limit(right, "the lag in topics")
+            kafka.note_limit(right, "the topics")
     return await sources.sign(detail_group(name, body, facts, datetime.now(UTC)))
 
 

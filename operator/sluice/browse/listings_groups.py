@@ -65,7 +65,7 @@ async def read_group_rows(
 
 async def _list_group_ids(kafka: CombinedReader, right: KafkaRight) -> set[str]:
     answers = [*(await kafka.ask(right, None, lambda admin, _: admin.list_groups())).values()]
-    kafka.note_limit(right, "the groups" if right.topics else "the figures of groups and topics")
+    kafka.note_limit(right, "the groups" if right.topics else "the groups and topics")
     if right.topics is None and kafka.is_automatic and not kafka.sees_all(right):
         # Kafka names all groups to a user who may describe the cluster.
         answers += (await kafka.ask(DESCRIBE_CLUSTER, None, lambda admin, _: admin.list_groups())).values()
@@ -130,7 +130,7 @@ async def _find_hidden_offsets(
     consumed: Mapping[str, list[str]],
     answers: Mapping[KafkaSession, Positions],
 ) -> None:
-    """Find the topics in which a group only seems to have no offsets: one User sees the group, and another the topic."""
+    """Find the topics in which a group only seems to have no offsets, because no one User may describe both."""
     doubtful = {
         (name, topic)
         for name in consumed.keys() & facts.committed.keys()

@@ -101,7 +101,9 @@ class ListingSources:
             self.kafka.note_denial(right, effect)
         self._complete = False
 
-    def note_errors(self, what: str, resource: str, errors: Mapping[str, KafkaError], topics: tuple[str, ...] | None = None) -> None:
+    def note_errors(
+        self, what: str, resource: str, errors: Mapping[str, KafkaError], topics: tuple[str, ...] | None = None
+    ) -> None:
         """Record that ``what`` is unknown for some topics or groups. ``topics`` are as in `KafkaRight`."""
         if denied := sorted(name for name, error in errors.items() if is_denied(error)):
             whose = "its" if len(denied) == 1 else "their"
@@ -121,7 +123,8 @@ class ListingSources:
         """The reason that Kafka has said nothing about the one topic or group that it was asked for."""
         if self.kafka is not None and (denial := await self.kafka.explain_first_denial()):
             return denial
-        return [*(self.kafka.failures if self.kafka else ()), *self.notes][-1].replace(OBJECTS_ALONE, "")
+        failures = [] if self.kafka is None else self.kafka.failures
+        return (failures + self.notes)[-1].replace(OBJECTS_ALONE, "")
 
     async def describe_topics(
         self,

@@ -93,7 +93,8 @@ class _Retries:
             await asyncio.sleep(_PAUSE_SECONDS)
         except MissingRightError as error:
             raise BrowseError(
-                f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on it."
+                self._session.expected_denial
+                or f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on it."
                 " If its credentials were just revoked, try again"
             ) from error
         except KafkaRefusedError as error:

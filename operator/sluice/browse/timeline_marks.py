@@ -35,8 +35,8 @@ _SECONDS: Final = 5
 class MarkSources:
     """The sources of one topic's marks.
 
-    ``notes`` says which of them have failed. A missing right is noted only where an object shows that a mark is missing:
-    few Users may read Sluice's own topics, and the bars don't depend on them.
+    ``notes`` says which of them have failed. A missing right is noted only where an object shows that a mark is
+    missing: few Users may read Sluice's own topics, and the bars don't depend on them.
     """
 
     def __init__(
@@ -135,7 +135,9 @@ class MarkSources:
                 self._objects[kind] = [body for body in bodies if self._session.cluster in clusters_of(body)]
                 return
         if kind == "ReplayJob":
-            self.notes.append(f"you may not list the ReplayJobs of namespace {self._namespace}, so replays may be missing")
+            self.notes.append(
+                f"you may not list the ReplayJobs of namespace {self._namespace}, so replays may be missing"
+            )
 
     def place(self, placer: MarkPlacer) -> list[TimelineMark]:
         """The marks of all that was read. A ReplayJob stands for its entries in the ledger."""

@@ -97,7 +97,8 @@ class UserPool:
             return shares, combine_users([self.named], right)
         async with self._choosing:
             await self._close_idle_sessions()
-            directory, failures = await self._read_directory(), []
+            directory = await self._read_directory()
+            failures: list[BrowseError | KafkaError] = []
             wanted = {session.user.name for session in preferred if session.user}
             for attempts_left in range(_ATTEMPTS, -1, -1):
                 combination = await directory.combine(right)

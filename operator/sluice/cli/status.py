@@ -155,7 +155,7 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
 
 
 async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
-    """The groups of each namespace and cluster, as the Users of that namespace see them, or else as their objects do."""
+    """The groups of each namespace and cluster, as that namespace's Users see them, or else as their objects do."""
     places: dict[tuple[str, Key], list[Body]] = {}
     for body in groups:
         places.setdefault((body["metadata"]["namespace"], next(clusters_of(body))), []).append(body)

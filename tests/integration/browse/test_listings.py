@@ -102,7 +102,9 @@ async def test_what_rights_hide_is_unknown_and_not_missing(here: World, guarded:
             (True, 0, None),
         ]
         assert not topics.complete
-        assert any(f"User {own}/viewer lacks the right Describe on topic {own}.closed," in note for note in topics.notes)
+        assert any(
+            f"User {own}/viewer lacks the right Describe on topic {own}.closed," in note for note in topics.notes
+        )
 
         details = await listings.describe_topic(*where, f"{own}.open")
         assert (details.settings, [group.lag for group in details.groups]) == (None, [None])

@@ -201,7 +201,7 @@ async def test_the_command_prints_json_and_ends_with_the_search_of_its_range(
     assert result.stderr.endswith(search)
 
 
-async def test_who_may_list_one_namespace_gets_its_marks_and_is_told_what_is_missing(
+async def test_who_may_list_one_namespace_gets_its_marks_without_notes_on_rights(
     kafka: KafkaCluster, session: KafkaSession
 ) -> None:
     topic, session.cluster = await make_topic(session, 1), Key("MessagingCluster", "shop", "demo")
@@ -218,5 +218,4 @@ async def test_who_may_list_one_namespace_gets_its_marks_and_is_told_what_is_mis
 
     found = await read_timeline(cast(Kube, OneNamespace()), session, "shop", topic, None, None, 40)
     assert [(mark.name, mark.start_ms) for mark in found.marks] == [(kept[0], START + 6 * HOUR)]
-    assert any("ReplayJobs outside of namespace shop are missing" in note for note in found.notes)
-    assert any("no positions of group billing" in note for note in found.notes)
+    assert found.notes == []

@@ -63,7 +63,9 @@ def combine_users(
         if one.user.cover("Describe", "Topic", needed).certain.bit_count() == len(needed):
             seen |= one.names.certain
     left_out = sum(not any(one.includes(other) for one in chosen) for other in waiting)
-    return UserCombination(tuple(one.user for one in chosen), tuple(relied_on), left_out, seen.bit_count() == len(names))
+    return UserCombination(
+        tuple(one.user for one in chosen), tuple(relied_on), left_out, seen.bit_count() == len(names)
+    )
 
 
 def assign_names(users: Sequence[UserAcls], right: KafkaRight, names: Collection[str]) -> dict[str | None, list[str]]:

@@ -48,7 +48,7 @@ def shop():
 
 def run(shop, line, **options):
     result = shop.command(*line.split(), "-n", "shop", **options)
-    print(line, result.exit_code, result.output, sep="\n")
+    print(line, result.exit_code, result.output, sep="\n")  # shown if the test fails
     assert "AUTHORIZATION" not in result.output
     return result
 
@@ -66,7 +66,7 @@ def test_each_view_takes_the_users_that_cover_it(shop):
     assert list_lags(shop) == {"nc-billing": 3, "ship-labels": 20}
     topics = read(shop, "topic list")
     assert [(row["offsets"], row["bytes"] > 0) for row in topics["topics"]] == [(30, True)] * 2
-    assert topics["notes"] == ["This view has only the topics that Users shop/nc-app, shop/nc-shipping may describe."]
+    assert topics["notes"] == ["This view covers only the topics that Users shop/nc-app, shop/nc-shipping may describe."]
     assert [(row["name"], row["lag"]) for row in read(shop, "topic show nc-orders")["groups"]] == [("nc-billing", 3)]
     add_group(shop, "nc-billing", "nc-orders")
     add_group(shop, "ship-labels", "ship-parcels")
@@ -76,7 +76,13 @@ def test_each_view_takes_the_users_that_cover_it(shop):
 
 def test_with_a_viewer_nothing_is_missing_and_so_there_is_no_note(shop):
     add_user(shop, "viewer", VIEWER)
-    for line in ("topic list", "group list", "topic show nc-orders", "group show nc-billing", "topic timeline nc-orders"):
+    for line in (
+        "topic list",
+        "group list",
+        "topic show nc-orders",
+        "group show nc-billing",
+        "topic timeline nc-orders",
+    ):
         view = read(shop, line)
         assert (view["complete"], [note for note in view["notes"] if "internal" not in note]) == (True, []), line
     assert list_lags(shop) == {"nc-billing": 3, "ship-labels": 20}, "telling a lag of 3 from markers needs nc-app"
@@ -111,6 +117,14 @@ def test_a_named_user_is_respected_and_the_error_names_one_that_would_work(shop,
     assert "User shop/nc-app has that right: choose it with --user" in refused.stderr
 
 
+def test_a_named_user_that_may_not_write_is_told_of_one_that_may(shop, tmp_path):
+    add_user(shop, "till", [{"resource": "Topic", "name": "nc-orders", "operations": ["Write"]}])
+    (tmp_path / "lines").write_text("apples\n")
+    for user in ("nc-app", "nc-shipping"):
+        refused = run(shop, f"topic produce nc-orders --file {tmp_path / 'lines'} --user {user}")
+        assert (refused.exit_code, "User shop/till has that right" in refused.stderr) == (1, True)
+
+
 def test_offsets_that_no_single_user_may_see_are_unknown_rather_than_absent(shop):
     shop.kafka.commit("nc-tracking", {("ship-parcels", 0): 5})
     add_group(shop, "nc-tracking", "ship-parcels")
@@ -125,7 +139,9 @@ def test_offsets_that_no_single_user_may_see_are_unknown_rather_than_absent(shop
 def test_a_viewer_that_cannot_be_used_takes_nothing_away(shop, obstacle):
     add_user(shop, "viewer", VIEWER)
     if "Secret" in obstacle:
-        shop.kubernetes.allows = lambda user, request: user["username"] != "guest" or request.get("name") != "viewer-kafka"
+        shop.kubernetes.allows = lambda user, request: (
+            user["username"] != "guest" or request.get("name") != "viewer-kafka"
+        )
     else:
         shop.operator.kill()
         shop.kafka.set_password("viewer", None)

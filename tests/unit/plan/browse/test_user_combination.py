@@ -81,7 +81,9 @@ def test_a_new_user_never_shows_less_and_whatever_is_left_out_is_said(drawn, rig
         assert len(combination.users) <= most
         assert shown >= before
         assert combination.left_out or shown == set().union(*(seen[user.name] for user in users[:count]))
-        assert not combination.sees_all or shown == see(UserAcls("all", [acl(kind, "*", operation="All") for kind in ("Topic", "Group")]), right)
+        assert not combination.sees_all or shown == see(
+            UserAcls("all", [acl(kind, "*", operation="All") for kind in ("Topic", "Group")]), right
+        )
         before = shown
 
 
