@@ -45,7 +45,7 @@ def test_a_group_starts_at_the_first_record_whatever_its_clients_say(trio: Kafka
 
 def test_the_viewer_sees_topics_with_their_sizes(trio: KafkaCluster) -> None:
     trio.space.wait_ready("user.sluice.dev", "viewer")
-    listing = json.loads(trio.space.run("sluice", "topic", "list", "--cluster", trio.name, "-o", "json"))
+    listing = json.loads(trio.space.attempt("sluice", "topic", "list", "-o", "json").stdout)
     sized = {row["name"] for row in listing["topics"] if row["bytes"] is not None}
     assert sized >= {"departures", "departures-february"}
 

@@ -38,7 +38,7 @@ class CombinedReader:
 
     @property
     def identity(self) -> str:
-        """Whose credentials have asked Kafka: ``User shop/a``, or ``Users shop/a, shop/b``."""
+        """The credentials that have asked Kafka: ``User shop/a``, or ``Users shop/a, shop/b``."""
         users = sorted(f"{one.user.namespace}/{one.user.name}" for one in self._asked if one.user)
         return name_items("User", users) if users else self._session.identity
 

@@ -62,11 +62,10 @@ async def describe_topic(
     body = (await sources.list_objects("Topic", needed=True)).get(name)
     (row,), partitions = await _read_topics(sources, {name: body}, [name])
     if body is None and not row.in_kafka:
-        if row.in_kafka is None:
+        if row.in_kafka is None and sources.kafka is not None:
             raise BrowseError(f"topic {name} can't be shown: {await sources.explain_absence()}")
-        raise BrowseError(
-            f"topic {name} has no Topic, and Kafka has no such topic. kubectl sluice topic list shows the topics"
-        )
+        cause = "Kafka has no such topic" if row.in_kafka is False else await sources.explain_absence()
+        raise BrowseError(f"topic {name} has no Topic, and {cause}. kubectl sluice topic list shows the topics")
     settings = await _read_settings(sources, name) if row.in_kafka else None
     readers = await read_group_rows(sources, await sources.list_objects("ConsumerGroup"), name)
     groups = tuple(group for group in readers if not group.internal)
@@ -103,12 +102,14 @@ async def describe_group(sources: ListingSources, name: str, body: Body | None) 
         with sources.surviving_kafka():
             facts = await read_group_facts(sources, kafka, right, {name: body}, ages=True)
     if body is None:
-        if name not in facts.memberships:
+        if name not in facts.memberships and sources.kafka is not None:
             raise BrowseError(f"group {name} can't be shown: {await sources.explain_absence()}")
-        if facts.memberships[name] == DEAD:
+        if facts.memberships.get(name, DEAD) == DEAD:
+            cause = "Kafka has no such group" if name in facts.memberships else await sources.explain_absence()
             raise BrowseError(
-                f"you can see no ConsumerGroup for group {name}, and Kafka has no such group. kubectl sluice group list"
-                " shows the groups. Name the namespace with -n, also for an id with a slash"
+                f"you can see no ConsumerGroup for group {name}, and {cause}. kubectl sluice group list shows the"
+                " groups. Name the namespace with -n, also for an id with a slash, or have kubectl sluice import"
+                " CLUSTER write an object for the group"
             )
         sources.note_missing_objects("ConsumerGroup")
         if kafka is not None:  # only a ConsumerGroup would tell of offsets that Kafka hides

@@ -122,8 +122,9 @@ class UserPool:
         self, users: list[UserAcls], right: KafkaRight, names: Collection[str] | None, usable: list[UserAcls]
     ) -> dict[str, list[str] | None]:
         """The names for each User. The result is empty if no User is left to ask."""
-        still_usable = {user.name for user in usable}
-        spare = [name for name in (*self._open, *(user.name for user in users)) if name in still_usable][:1]
+        # Asking a User that was left out would show more only by chance, until a new User is opened in its place.
+        candidates = [user.name for user in users] or [user.name for user in usable if user.name in self._open]
+        spare = sorted(candidates, key=lambda name: name not in self._open)[:1]
         if names is None:
             return dict.fromkeys([user.name for user in users] or spare)
         parts = assign_names(users, right, names)

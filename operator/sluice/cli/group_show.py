@@ -1,7 +1,7 @@
 """``sluice group show``: the operator measures a ConsumerGroup's lag on request, so that a kubeconfig is enough.
 
 That request is an annotation, so ``-w`` asks Kafka instead, with a User's credentials. So does a group without an
-object.
+object, and a person who may not annotate it.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from sluice.api.reasons import Reason
 from sluice.browse.listings import describe_group
 from sluice.browse.listings_sources import ListingSources
 from sluice.browse.session import BrowseError
+from sluice.browse.user_directory import read_user_directory
 from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import describe_bad_name, fail, split_namespace
@@ -34,6 +35,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.group_views import GroupDetails
 from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.user_rights import KafkaRight
 from sluice.plan.group.error_budget import compute_budget, describe_budget, update_breaches
 from sluice.plan.group.lag import condition_of, unknown_since
 from sluice.plan.group.start_positions import group_id
@@ -43,6 +45,10 @@ ANSWER_SECONDS: Final = 30.0
 _POLL_SECONDS: Final = 0.2
 _RECOVERY_SECONDS: Final = 1.0
 """Time to wait for a report although Ready says that the cluster is down: it may have recovered since."""
+_MAY_NOT_ASK: Final = (
+    "you need the right to patch the ConsumerGroup, because this command asks the operator by an annotation. It asks"
+    " Kafka instead if you can use a User that may describe the group"
+)
 _NO_CLUSTER: Final = (
     Reason.CLUSTER_NOT_FOUND,
     Reason.CLUSTER_NOT_READY,
@@ -57,8 +63,9 @@ def run_show(name: str, flags: AccessFlags, output: str | None = None, *, watch:
     if flags.config is None or flags.cluster is not None:
         name, flags, group = _look_up(name, flags, flags.namespace, flags.context)
     if group is not None:
-        if not watch and flags.user is None and flags.config is None:
-            return _show_report(group, output, group.namespace, flags.context)
+        asks_operator = not watch and flags.user is None and flags.config is None
+        if asks_operator and (code := _show_report(group, output, group.namespace, flags.context)) is not None:
+            return code
         name, flags = group_id(group), replace(flags, cluster=_name_cluster(group))
 
     async def read(target: ListingTarget) -> GroupDetails:
@@ -111,12 +118,19 @@ def _name_cluster(group: ConsumerGroup) -> str:
 
 
 @with_kubernetes
-async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None, _namespace: str) -> int:
-    """Print a ConsumerGroup as the operator measures it now, and return the exit code."""
+async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None, _namespace: str) -> int | None:
+    """Print a ConsumerGroup as the operator measures it now, and return the exit code.
+
+    Returns None without printing if the person may not ask the operator, but can use a User that may ask Kafka.
+    """
     try:
         group, missing = await _request_report(kube, group)
     except BrowseError as error:
         fail(str(error))
+    if missing == _MAY_NOT_ASK:
+        users = await read_user_directory(kube, group.namespace, cluster_key(group.spec.cluster_ref, group.namespace))
+        if (await users.combine(KafkaRight("Describe", "Group", (group_id(group),)))).users:
+            return None
     status = group.status.model_copy(update={"lag_report": None}) if missing else group.status
     print(format_output(status.manifest(), output) if output else _format_group(replace(group, status=status)))
     if missing:
@@ -154,10 +168,7 @@ async def _request_report(kube: Kube, group: ConsumerGroup) -> tuple[ConsumerGro
     try:
         await annotate_resource(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
     except ForbiddenError:
-        return group, (
-            "you need the right to patch the ConsumerGroup, because this command asks the operator by an annotation."
-            " kubectl sluice group list asks Kafka instead, and so does group show with --user"
-        )
+        return group, _MAY_NOT_ASK
     try:
         return await _await_report(kube, group)
     finally:

@@ -66,7 +66,9 @@ def test_each_view_takes_the_users_that_cover_it(shop):
     assert list_lags(shop) == {"nc-billing": 3, "ship-labels": 20}
     topics = read(shop, "topic list")
     assert [(row["offsets"], row["bytes"] > 0) for row in topics["topics"]] == [(30, True)] * 2
-    assert topics["notes"] == ["This view covers only the topics that Users shop/nc-app, shop/nc-shipping may describe."]
+    assert topics["notes"] == [
+        "This view covers only the topics that Users shop/nc-app, shop/nc-shipping may describe."
+    ]
     assert [(row["name"], row["lag"]) for row in read(shop, "topic show nc-orders")["groups"]] == [("nc-billing", 3)]
     add_group(shop, "nc-billing", "nc-orders")
     add_group(shop, "ship-labels", "ship-parcels")
@@ -125,6 +127,16 @@ def test_a_named_user_that_may_not_write_is_told_of_one_that_may(shop, tmp_path)
         assert (refused.exit_code, "User shop/till has that right" in refused.stderr) == (1, True)
 
 
+def test_a_person_who_may_not_ask_the_operator_gets_the_lag_from_a_user_that_covers_the_group(shop):
+    add_group(shop, "nc-billing", "nc-orders")
+    add_group(shop, "other", "nc-orders")
+    shop.kubernetes.allows = lambda user, request: user["username"] != "guest" or request["verb"] != "patch"
+    shown = run(shop, "group show nc-billing", user="guest")
+    assert (shown.exit_code, "3 records in 1 partition" in shown.stdout) == (0, True)
+    refused = run(shop, "group show other", user="guest")
+    assert (refused.exit_code, "you need the right to patch" in refused.stderr) == (1, True)
+
+
 def test_offsets_that_no_single_user_may_see_are_unknown_rather_than_absent(shop):
     shop.kafka.commit("nc-tracking", {("ship-parcels", 0): 5})
     add_group(shop, "nc-tracking", "ship-parcels")
@@ -161,6 +173,12 @@ def test_a_list_connects_as_a_bounded_number_of_users_and_says_so(shop):
     assert sum(row["lag"] is not None for row in groups["groups"]) == MOST_USERS
     assert f"at most {MOST_USERS} Users, and left out 4 more" in groups["notes"][-1]
     assert "15 records" in run(shop, f"group show app{MOST_USERS + 1}.reader").stdout
+
+    for name in ("wide", "wider"):  # each sees most when it is created, and gets no place
+        before = {group for group, lag in list_lags(shop).items() if lag is not None}
+        add_flow(shop, f"{name}.events", f"{name}.reader", 15)
+        add_user(shop, name, [acl for letter in f"{name}." for acl in allow(letter * 2)] + allow(f"{name}."))
+        assert {group for group, lag in list_lags(shop).items() if lag is not None} == before
 
 
 def test_a_live_view_goes_on_when_one_of_its_users_is_deleted(shop):
