@@ -13,7 +13,7 @@ import numpy as np
 
 from sluice.api.choices import ExpressionProblem, Framing, OnError, SchemaFormat
 from sluice.cel.expressions import Expression, compile_cel
-from sluice.cel.operations import NotEvaluatedError, NullUsedError, TooCostlyError
+from sluice.cel.operations import MISMATCHES, NotEvaluatedError, NullUsedError, TooCostlyError, TypeMismatch
 from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
@@ -63,7 +63,8 @@ class ExpressionMatcher:
         """
         matches = np.zeros(len(columns), np.bool_)
         problems: list[ProblemCount] = []
-        for index, result in self.judge(columns, among, partition):
+        mismatches: dict[int, TypeMismatch] = {}
+        for index, result in self.judge(columns, among, partition, mismatches):
             if not isinstance(result, NotEvaluatedError):
                 matches[index] = result
             elif self._on_error is OnError.FAIL:
@@ -77,14 +78,20 @@ class ExpressionMatcher:
             else:
                 matches[index] = self._on_error is OnError.INCLUDE
                 problems.append(ProblemCount(result.problem, 1, int(columns.offsets[index]), str(result)))
-        return matches, problems
+        problems += (
+            ProblemCount(ExpressionProblem.DIFFERENT_TYPES, 1, int(columns.offsets[index]), str(mismatch))
+            for index, mismatch in mismatches.items()
+        )
+        return matches, sorted(problems, key=lambda problem: problem.offset)
 
-    def judge(self, columns: RecordColumns, among: Mask, partition: int) -> Iterator[tuple[int, Any]]:
+    def judge(
+        self, columns: RecordColumns, among: Mask, partition: int, mismatches: dict[int, TypeMismatch] | None = None
+    ) -> Iterator[tuple[int, Any]]:
         """As `evaluate_each`, for the records of ``among``."""
         values: Iterable[ReadValue] = zip(np.flatnonzero(among).tolist(), repeat(None), repeat(NO_VERSION))
         if self._expression.names & {"value", *NO_VERSION}:
             values = self._versions.read(columns, among, self._fields)
-        return evaluate_each(self._expression, columns, values, partition)
+        return evaluate_each(self._expression, columns, values, partition, mismatches=mismatches)
 
 
 @cache
@@ -100,11 +107,17 @@ def find_named_fields(cel: str) -> frozenset[str] | None:
 
 
 def evaluate_each(
-    expression: Expression, columns: RecordColumns, values: Iterable[ReadValue], partition: int, exactly: bool = False
+    expression: Expression,
+    columns: RecordColumns,
+    values: Iterable[ReadValue],
+    partition: int,
+    exactly: bool = False,
+    mismatches: dict[int, TypeMismatch] | None = None,
 ) -> Iterator[tuple[int, Any]]:
     """The index of each record, with the expression's result or its NotEvaluatedError.
 
-    ``exactly``: a key or header that isn't UTF-8 stays bytes.
+    ``exactly``: a key or header that isn't UTF-8 stays bytes. ``mismatches`` is filled, by index, for each record that
+    has a result although a comparison met different types.
 
     Raises:
         InvalidRecordError: an evaluation takes too many steps. To go on would let each further record take as many.
@@ -112,6 +125,7 @@ def evaluate_each(
     names, evaluate = expression.names, expression.evaluate
     parts = [(name, part) for name, part in _PARTS.items() if name in names]
     reads_value, reads_version = "value" in names, not names.isdisjoint(NO_VERSION)
+    noted: list[TypeMismatch] = []
     for index, value, version in values:
         try:
             variables = {name: part(columns, index, exactly) for name, part in parts} if parts else {}
@@ -121,9 +135,13 @@ def evaluate_each(
                 variables["value"] = value
             if reads_version:
                 variables |= version
-            variables["partition"] = partition
-            yield index, evaluate(variables)
+            variables["partition"], variables[MISMATCHES] = partition, noted
+            result = evaluate(variables)
+            if noted and mismatches is not None:
+                mismatches[index] = noted.pop()
+            yield index, result
         except NotEvaluatedError as error:
+            noted.clear()
             if reads_value and type(error) is NullUsedError and columns.value_sizes[index] < 0:
                 error.problem = ExpressionProblem.TOMBSTONE
             yield index, error

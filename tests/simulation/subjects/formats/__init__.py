@@ -5,6 +5,7 @@ The theme ``contracts`` shows that no record is misread among many faults. Here 
 
 from tests.simulation.subjects.formats.changes import SchemaChanges
 from tests.simulation.subjects.formats.migrations import Migrations, SteadyRegistries
+from tests.simulation.subjects.formats.selections import Selections
 from tests.simulation.subjects.formats.validation import ValidatedFormats
 
-FORMATS = (SteadyRegistries, ValidatedFormats, Migrations, SchemaChanges)
+FORMATS = (SteadyRegistries, ValidatedFormats, Migrations, SchemaChanges, Selections)
