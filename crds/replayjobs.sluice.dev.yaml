@@ -2277,6 +2277,12 @@ spec:
                     type: object
                     description: 'With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of the targets''
                       Topics, by topic. Others use `Murmur2`.'
+                  expressionRules:
+                    type: integer
+                    description: 'With `select.value` or `target.schema: Migrate`: version of the rules by which workers evaluate
+                      expressions and migrate values. It is set when the replay begins, and missing if a release before 0.4.0
+                      began it. The plan''s hash doesn''t cover this field.'
+                    format: int64
                   warnings:
                     description: Warnings to read before the replay runs.
                     items:

@@ -204,6 +204,7 @@ class Reason(StrEnum):
     DEADLINE_EXCEEDED = "DeadlineExceeded"
     POSITION_LOST = "PositionLost"
     RANGE_LOST = "RangeLost"
+    RULES_CHANGED = "RulesChanged"
     INVALID_RECORD = "InvalidRecord"
     GROUP_ACTIVE = "GroupActive"
     UNDONE = "Undone"

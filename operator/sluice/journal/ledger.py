@@ -37,6 +37,8 @@ _POLICY: Final = "cleanup.policy"
 CONFIG: Final = ((_POLICY, "compact"), ("retention.ms", "-1"))
 _LONG: Final = 64 * 1024
 """Entries of at least this many characters are parsed in a thread."""
+_RULES: Final = "expressionRules"
+"""A field of the plan that is stored beside it, where all earlier releases ignore it after a rollback."""
 _SCHEMA_FIELDS: Final = dict.fromkeys(
     ("schemaHash", "sourceSchemaHash", "targetSchemaHash", "targetPartitions", "residency")
 )
@@ -135,6 +137,7 @@ class LedgerEntry:
         """Serialize the entry as the value of its record in the ledger topic."""
         plan, more = serialize_plan(self.plan)
         lists = [{name: row.pop(name) for name in _VERSION_LISTS if name in row} for row in _list_versions(more)]
+        rules = more.pop(_RULES, None)
         has_ended = self.state not in (LedgerState.PLANNED, LedgerState.STARTED)
         invalid = [*map(_serialize_invalid_record, self.invalid_records)]
         problems = [one.model_dump(mode="json", by_alias=True, exclude_none=True) for one in self.problems]
@@ -145,6 +148,7 @@ class LedgerEntry:
                 "plan": plan,
                 **({"planMore": more} if more else {}),
                 **({"versionLists": lists} if any(lists) else {}),
+                **({_RULES: rules} if rules else {}),
                 "maxBatchBytes": self.max_batch_bytes,
                 "at": self.at,
                 **{name: count for name in NUMBERS if (count := getattr(self.counts, name)) or name in _ALWAYS},
@@ -176,7 +180,7 @@ class LedgerEntry:
                 key=key,
                 state=LedgerState(value["state"]),
                 uid=value["uid"],
-                plan=parse_stored_plan(value["plan"], value.get("planMore", {})),
+                plan=parse_stored_plan(value["plan"], {**value.get("planMore", {}), _RULES: value.get(_RULES)}),
                 max_batch_bytes=value["maxBatchBytes"],
                 at=value["at"],
                 counts=Counts(value["records"], value["bytes"], **{name: value.get(name, 0) for name in NUMBERS[2:]}),

@@ -42,6 +42,7 @@ from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.consents import hash_consents
 from sluice.plan.replay.control import wanted_state
+from sluice.plan.replay.expression_rules import choose_rules, explain_changed_rules
 from sluice.plan.replay.parallelism_change import pending_handovers, reassign_plan, shard_count
 from sluice.plan.replay.planning.selection import selects_only_keyed
 from sluice.plan.replay.planning.target import destination_cluster, position_topics
@@ -155,7 +156,8 @@ class RunningReplays:
             before = await retire_earlier_specs(self._context, kafkas.target, job, entry.plan)
             by_shard = await asyncio.to_thread(shard_starts, job, entry.plan)
             await commit_starts(kafkas.target, self._context.fence, run_name_of(job), by_shard, before)
-            entry = replace(entry, state=LedgerState.STARTED, consents=None)
+            begun = entry.plan.model_copy(update={"expression_rules": choose_rules(job.spec)})
+            entry = replace(entry, state=LedgerState.STARTED, plan=begun, consents=None)
         if entry.consents != (approved := hash_consents(job.spec)):
             entry = replace(entry, consents=approved)
             await current.ledger.write(entry)
@@ -233,6 +235,9 @@ class RunningReplays:
             case ReplayStep.FAIL:
                 return await fail_replay(job, current, decision)
             case ReplayStep.START if not suspended:
+                is_old = current.entry.marked_as is None
+                if why := explain_changed_rules(job.spec, plan, current.entry.schemas, is_before_0_3=is_old):
+                    return await fail_replay(job, current, ReplayDecision(ReplayStep.FAIL, Reason.RULES_CHANGED, why))
                 await self._jobs.start(workers_of(job), work)
             case ReplayStep.RESUME if not suspended:
                 await suspend_worker_job(self._context.kube, objects_of(job), on=False)

@@ -245,6 +245,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.DEADLINE_EXCEEDED: Advice(Severity.ERROR, _REST),
     Reason.POSITION_LOST: Advice(Severity.ERROR, _REST),
     Reason.RANGE_LOST: Advice(Severity.ERROR, _REST),
+    Reason.RULES_CHANGED: Advice(Severity.ERROR, _REST),
     Reason.INVALID_RECORD: Advice(Severity.ERROR, _REST),
     Reason.GROUP_ACTIVE: Advice(Severity.WARNING, "the Rewind, until the group has no members"),
 }

@@ -15,6 +15,7 @@ from typing import Any, Final
 from sluice.api.choices import OnError
 from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import Place, ReplayPlan
+from sluice.plan.replay.expression_rules import CONTINUED_BY_OTHER_RULES, choose_rules
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning.earlier_replays import (
     ByPartition,
@@ -162,6 +163,7 @@ def _plan_continuation(
     shards = assign_shards(sizes, spec.parallelism)
     offsets = sum(sizes.values())
     last = _find_latest(runs)
+    has_other_rules = any(run.offsets and run.plan.expression_rules != choose_rules(spec) for run in runs)
     changed: dict[str, Any] = {
         "from_time": base.from_time,
         "to_time": base.to_time,
@@ -183,6 +185,7 @@ def _plan_continuation(
         "partitioners": whole.partitioners if whole.destinations else last.plan.partitioners,
         "warnings": [
             _describe_continuation(own, base.offsets - offsets, base.offsets, runs),
+            *([CONTINUED_BY_OTHER_RULES] if has_other_rules else []),
             *_merge_warnings(whole, base),
         ],
     }
