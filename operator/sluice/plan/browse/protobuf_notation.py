@@ -48,14 +48,16 @@ def _fill(message: Any, data: Any) -> None:
             if not isinstance(data["paths"], list):
                 raise TypeError("paths isn't a list")
             message.paths.extend(data["paths"])
-        elif _has_own_json(descriptor) or name in (_ANY, _FIELD_MASK):
+        elif _has_own_json(descriptor) or name == _FIELD_MASK:
+            json_format.ParseDict(data, message)
+        elif not isinstance(data, dict):
+            raise TypeError("an object of JSON is needed")
+        elif name == _ANY:
             json_format.ParseDict(data, message, descriptor_pool=descriptor.file.pool)
-        elif isinstance(data, dict):
-            _fill_fields(message, data)
         else:
-            raise TypeError("it isn't an object of JSON")
+            _fill_fields(message, data)
     except (TypeError, ValueError, AttributeError, DecodeError) as error:
-        raise MisfitError(f"a {name} is invalid: {error}") from None
+        raise MisfitError(f"it isn't a valid {name}: {error}") from None
 
 
 def _has_own_json(descriptor: Any) -> bool:
@@ -73,18 +75,24 @@ def _fill_fields(message: Any, data: dict[str, Any]) -> None:
     inner = {key: value for key, value in data.items() if key in fields and _holds_messages(fields[key], value)}
     json_format.ParseDict({key: value for key, value in data.items() if key not in inner}, message)
     for key, value in inner.items():
-        field = fields[key]
-        target = getattr(message, field.name)
-        if is_map(field):
-            for text, item in value.items():
-                _fill(target[_parse_map_key(field, text)], item)
-        elif field.is_repeated:
-            for item in value:
-                _fill(target.add(), item)
-        elif field.containing_oneof and message.WhichOneof(field.containing_oneof.name):
-            raise MisfitError(f"it sets two fields of the oneof {field.containing_oneof.full_name}")
-        else:
-            _fill(target, value)
+        try:
+            _fill_inner(message, fields[key], value)
+        except (MisfitError, json_format.Error) as error:
+            raise MisfitError(f"in {key}, {' '.join(str(error).split()).rstrip('.')}") from None
+
+
+def _fill_inner(message: Any, field: Any, value: Any) -> None:
+    target = getattr(message, field.name)
+    if is_map(field):
+        for text, item in value.items():
+            _fill(target[_parse_map_key(field, text)], item)
+    elif field.is_repeated:
+        for item in value:
+            _fill(target.add(), item)
+    elif field.containing_oneof and message.WhichOneof(field.containing_oneof.name):
+        raise MisfitError(f"a second field of the oneof {field.containing_oneof.full_name} is set")
+    else:
+        _fill(target, value)
 
 
 def _holds_messages(field: Any, value: Any) -> bool:

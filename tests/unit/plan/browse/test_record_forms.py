@@ -121,6 +121,23 @@ def test_protobuf_is_encoded_and_decoded_with_its_frame():
         parse({"value": {"x": 1}}, schemas)
 
 
+def test_protobufs_own_json_is_taken_and_a_mistake_is_named_by_its_field():
+    text = """syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/field_mask.proto";
+        message A { int64 order_id = 1; google.protobuf.Any any = 2;
+        oneof o { google.protobuf.FieldMask m = 3; A a = 4; } }
+    """
+    schemas = RecordSchemas(Schema("Protobuf", text))
+    raw = parse({"value": {"any": {"@type": "x/A", "orderId": "5"}, "m": "a,b"}}, schemas).value
+    assert raw == b"\x12\x09\n\3x/A\x12\2\x08\5\x1a\6\n\1a\n\1b"
+    for value, problem in (
+        ({"a": {"any": 5}}, "in a, in any, it isn't a valid google.protobuf.Any"),
+        ({"m": "a", "a": {}}, "a second field of the oneof"),
+        ({"order_id": 1, "orderId": 2}, "has the field order_id twice"),
+    ):
+        with pytest.raises(InputLineError, match=problem):
+            parse({"value": value}, schemas)
+
+
 def test_json_that_breaks_its_schema_is_shown_with_a_note_and_refused_as_input():
     assert "doesn't match" in show(b'{"n":"a"}', NUMBERED)["valueNote"]
     assert parse('{"n": 1}', NUMBERED, InputFlags()).value == b'{"n": 1}'
