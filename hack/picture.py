@@ -44,7 +44,7 @@ def main() -> None:
         with (
             run_dashboard(kubectl) as address,
             open_browser() as browser,
-            open_page(browser, address, height=1100, scale=1.5) as page,
+            open_page(browser, address, height=1400, scale=1.5) as page,
         ):
             expect(page.get_by_role("heading", name="Overview")).to_be_visible()
             page.goto(f"{address.partition('#')[0]}#/topics/{SOURCE}?{query}")

@@ -255,7 +255,7 @@ SUITES: Final = (
     ),
     Suite(
         "browse",
-        minutes=8,
+        minutes=9,
         tests=(
             *_integration("browse/"),
             *_scenarios("test_browser.py", "test_laptop.py", "test_traces.py"),

@@ -233,4 +233,15 @@ async def test_an_object_in_trouble_leads_to_its_events_and_its_runbook(here: Wo
         expect(page.get_by_role("heading", level=1)).to_have_text("SluiceSchemaRefused")
         expect(page.get_by_role("article")).not_to_contain_text(re.compile(r"`|\]\(|\|-"))
 
+        # A person who may not list namespaces types the name.
+        scope = {"namespace": here.namespace, "namespaces": None, "clusters": []}
+        page.route("**/api/scope?*", lambda route: route.fulfill(json=scope))
+        page.reload()
+        page.get_by_role("textbox", name="Namespace").click()
+        type_quickly(page, "default\n")
+        type_slowly(page, "kube-public\n")
+        expect(page.get_by_role("main")).to_contain_text("Namespace kube-public, with")
+        expect(card(page, "Needs attention")).to_have_count(0)
+        expect(card(page, "Clusters of other namespaces")).to_contain_text(f"{here.namespace}/demo")
+
     await browse(here, "", story)

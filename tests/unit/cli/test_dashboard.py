@@ -532,10 +532,14 @@ async def test_a_replays_page_has_the_records_without_a_result_by_cause(ask, obj
         {"cause": "DifferentTypes", "records": 1, "partition": 0, "offset": 3, "reason": "string with int"},
     ]
     progress = {"offsetsDone": 9, "percent": 100, "records": 2, "bytes": 1, "recordsPerSecond": 0}
-    objects.status = {"phase": "Completed", "plan": PLAN, "progress": progress | {"expressionProblems": problems}}
+    progress |= {"filtered": 7, "unevaluated": 6}
+    plan = PLAN | {"partitions": [{"partition": 1, "start": 0, "end": 20, "shard": 0}]}
+    objects.status = {"phase": "Completed", "plan": plan, "progress": progress | {"expressionProblems": problems}}
     await start(ask, COPY | {"where": "value.id == 5"})
-    shown = json.loads((await ask("/api/replay?namespace=shop&name=night"))[1])["problems"]
-    assert [(one["text"], one["example"]) for one in shown] == [
+    shown = json.loads((await ask("/api/replay?namespace=shop&name=night"))[1])
+    assert shown["progress"] == "Completed, 2 records, 1 byte, 1 left out, 6 not evaluated"
+    assert "--where 'value.id == 5' --unevaluated All" in shown["listing"][1]
+    assert [(one["text"], one["example"]) for one in shown["problems"]] == [
         ("6 aren't JSON (NotJSON)", "offset 17 of partition 1: it isn't JSON"),
         ("in 1 record, it compares values of different types", "offset 3 of partition 0: string with int"),
     ]

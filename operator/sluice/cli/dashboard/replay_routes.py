@@ -25,6 +25,7 @@ from sluice.cli.kubernetes import annotate_resource, new_request_token
 from sluice.cli.printing import format_output
 from sluice.cli.replay.control import KIND, approval_annotation, explain_needless_act, explain_refused_approval
 from sluice.cli.replay.plan_output import (
+    describe_after_phase,
     describe_ready,
     estimate_lines,
     find_ready_condition,
@@ -32,6 +33,7 @@ from sluice.cli.replay.plan_output import (
     plan_lines,
     rewind_lines,
 )
+from sluice.cli.replay.unevaluated import explain_listing
 from sluice.cli.replay.watch import describe_ending, describe_progress, is_replay_over
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
@@ -220,6 +222,14 @@ def _summarise(job: ReplayJob) -> dict[str, Any]:
     }
 
 
+def _describe_counts(job: ReplayJob) -> str:
+    """The last line of ``replay watch``, without name and message, which the page shows in their own places."""
+    if not is_replay_over(job):
+        return describe_progress(job)
+    counts = describe_ending(job).removeprefix(f"{job.name}: ").removesuffix(f" ({describe_after_phase(job)})")
+    return "" if counts == job.status.phase else counts
+
+
 def _describe_problem(problem: ProblemRecords) -> dict[str, str]:
     if problem.cause is ExpressionProblem.DIFFERENT_TYPES:
         text = f"in {format_count(problem.records, 'record')}, it compares values of different types"
@@ -245,9 +255,8 @@ def _detail(job: ReplayJob) -> dict[str, Any]:
     return _summarise(job) | {
         "uid": job.uid,
         "over": is_replay_over(job),
-        "progress": describe_ending(job).removeprefix(f"{job.name}: ")
-        if is_replay_over(job)
-        else describe_progress(job),
+        "progress": _describe_counts(job),
+        "listing": explain_listing(job, None),
         "problems": list(map(_describe_problem, status.progress.expression_problems or ())) if status.progress else [],
         "planHash": status.plan_hash,
         "selection": summarise_selection(job.spec),

@@ -9,6 +9,7 @@ from sluice.api.choices import DeadLetterFormat, ExpressionProblem, Framing
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_progress import ProblemRecords, ReplayProgress
 from sluice.api.replay_range import From
 from sluice.api.replay_selection import Selection
 from sluice.cli.kubectl_flags import list_place_flags
@@ -22,19 +23,27 @@ from sluice.plan.times import format_rfc3339, to_utc
 
 def describe_unevaluated(job: ReplayJob, context: str | None) -> list[str]:
     """Lines on the records that a replay couldn't evaluate so far; none if there are no such records."""
+    if (progress := job.status.progress) is None or not (listing := explain_listing(job, context)):
+        return []
+    causes = (f"  {describe_cause(one)}, such as {describe_example(one)}" for one in _list_causes(progress))
+    total = f"the expression can't be evaluated for {format_count(progress.unevaluated, 'record')}:"
+    return [total, *map(escape_controls, causes), *listing]
+
+
+def _list_causes(progress: ReplayProgress) -> list[ProblemRecords]:
+    return [one for one in progress.expression_problems or () if one.cause is not ExpressionProblem.DIFFERENT_TYPES]
+
+
+def explain_listing(job: ReplayJob, context: str | None) -> list[str]:
+    """Lines on how to list these records, with the command in an indented one; none if there are no such records."""
     progress, plan, select = job.status.progress, job.status.plan, job.spec.select
     if progress is None or not progress.unevaluated or plan is None or select is None or select.value is None:
         return []
-    causes = [one for one in progress.expression_problems or () if one.cause is not ExpressionProblem.DIFFERENT_TYPES]
-    lines = [f"the expression can't be evaluated for {format_count(progress.unevaluated, 'record')}:"]
-    lines += [escape_controls(f"  {describe_cause(one)}, such as {describe_example(one)}") for one in causes]
+    causes = _list_causes(progress)
     if select.value.framing is Framing.CONFLUENT and not _has_source_schema(plan):
-        return [*lines, "topic search can list them once the source's Topic has a schema with framing: Confluent"]
+        return ["topic search can list them once the source's Topic has a schema with framing: Confluent"]
     if job.spec.mode is Mode.REDRIVE and job.spec.redrive.format is DeadLetterFormat.SHARE_GROUP:
-        return [
-            *lines,
-            "topic search can't list them: the Redrive has evaluated the records that dead letters point to",
-        ]
+        return ["topic search can't list them: the Redrive has evaluated the records that dead letters point to"]
     topic = next((one.topic for one in causes if one.topic), None) or job.status.source_topic or job.spec.sources[0]
     cluster = job.spec.cluster_ref
     flags = [("--cluster", "/".join(filter(None, (cluster.namespace, cluster.name))))]
@@ -46,7 +55,7 @@ def describe_unevaluated(job: ReplayJob, context: str | None) -> list[str]:
     words += ["--unevaluated", "All", *list_place_flags(job.namespace, context)]
     caveats = (f"note: {caveat}" for caveat in _list_caveats(job.spec, select, plan, topic))
     command = "\n".join(map(escape_controls, shlex.join(words).split("\n")))
-    return [*lines, "to list them (for one cause, write its name in place of All):", f"  {command}", *caveats]
+    return ["to list them (for one cause, write its name in place of All):", f"  {command}", *caveats]
 
 
 def _has_source_schema(plan: ReplayPlan) -> bool:

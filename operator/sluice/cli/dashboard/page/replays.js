@@ -87,7 +87,8 @@ function replayCards(replay) {
     }),
     percent != null && h(".row", meter(percent, toneOf(replay), "Progress"), `${percent} %`),
     h("div.soft", { role: "status" },
-      [progress, !replay.over && message].map((text) => text && h("p", visible(sentence(text))))),
+      [progress, !progress.includes(message) && message].map((text) =>
+        text && h("p", visible(sentence(text))))),
     failure(outcome.error));
   const plan = [
     h(".padded.stack.tight", selectionList(replay), planLines(replay),
@@ -107,9 +108,11 @@ function replayCards(replay) {
 }
 
 /** The records for which the expression has no result, or compares different types. In an incident they matter most. */
-const problemsCard = ({ problems }) => card("Problems of the expression", null,
+const problemsCard = ({ problems, listing }) => card("Problems of the expression", null,
   problems.map(({ cause, text, example }) => h(".finding.entry", { key: cause },
-    h("b", sentence(text)), h("p.small.soft", visible(sentence(`the first is at ${example}`))))));
+    h("b", sentence(text)), h("p.small.soft", visible(sentence(`the first is at ${example}`))))),
+  listing.length > 0 && h(".finding.entry", listing.map((line) =>
+    (line.startsWith(" ") ? h("pre", { tabindex: 0 }, visibleLines(line.trim())) : h("p.small", sentence(line))))));
 
 function controls(replay, act) {
   const state = remember("controls", {}), suspended = replay.phase === "Suspended";

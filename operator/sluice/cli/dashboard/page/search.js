@@ -36,7 +36,6 @@ export function recordsCard(place, search) {
     : empty("No records", "New records appear here as they are written."));
   return card(search ? "Records" : "Newest records", readAs && h("span.end.soft.small", `as ${readAs}`),
     searchForm(state, search),
-    search && unevaluatedChoice(search.progress?.unjudgedCauses ?? {}),
     search ? results(search, state) : loaded(newest, showNewest),
     state.open && recordDetail(state));
 }
@@ -69,10 +68,10 @@ function unevaluatedChoice(causes) {
   const { unevaluated } = route.query;
   const show = (label, cause) => button(label, () => setQuery({ unevaluated: cause }, true), { class: "slim" });
   if (unevaluated) {
-    return h(".row.progress.small", show("Show the matches", null),
+    return h(".row.entry.small", show("Show the matches", null),
       `These are the records for which the expression can't be evaluated (${unevaluated}).`);
   }
-  return Object.keys(causes).length > 0 && h(".row.progress.small", "List the records that can't be evaluated:",
+  return Object.keys(causes).length > 0 && h(".row.entry.small", "List the records that can't be evaluated:",
     Object.entries(causes).map(([cause, records]) => show(`${cause} (${count(records)})`, cause)));
 }
 
@@ -90,6 +89,7 @@ function results(search, state) {
       ? note("warn", "You stopped the search, and the range may have more matches.")
       : failure(error ?? { message: "the search broke off: search again" })),
     notes(progress?.gaps, "warn"),
+    unevaluatedChoice(progress?.unjudgedCauses ?? {}),
     !foundNothing && notes(search.notes),
     progress?.ended && search.times && notes([search.times]),
     records.length > 0 && recordTable(search.sorted, state),

@@ -139,7 +139,7 @@ function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom, cho
       class: selected && edge(index + 1) > selected[0] && edge(index) < selected[1] && "chosen",
       style: `height: ${offsets ? `max(2px, ${(100 * offsets) / top}%)` : 0}`,
     }, matches?.counts[index] > 0 && h(".match", {
-      style: `height: max(4px, ${matches.isExact ? 100 * Math.min(1, matches.counts[index] / offsets) : 0}%)`,
+      style: `height: max(8px, ${matches.isExact ? 100 * Math.min(1, matches.counts[index] / offsets) : 0}%)`,
     })))),
     h(".axis", ticks(first, final).map(([time, label]) =>
       x(time) < 98 && h("span", { style: `left: ${x(time)}%` }, label))),
