@@ -99,6 +99,8 @@ async def search_topic(
                         unjudged=progress.unjudged + found.unjudged,
                         first_unjudged=progress.first_unjudged or found.first_unjudged,
                         problems=sum_problems(progress.problems + found.problems),
+                        mismatched=progress.mismatched + found.mismatched,
+                        first_mismatch=progress.first_mismatch or found.first_mismatch,
                         times=progress.widen_times(found.times),
                     )
                     if progress.matches == limit and progress.read + progress.deleted < progress.offsets:

@@ -51,7 +51,7 @@ class SearchContext:
 
     async def explain_result(self, selection: SearchSelection, progress: SearchProgress) -> list[str]:
         """Notes for a search that has ended: an Archive with what Kafka lacks, and what it saw in place of a match."""
-        notes, lacks_records = [], self.within.expired or bool(progress.deleted)
+        notes, lacks_records = progress.describe_mismatches(), self.within.expired or bool(progress.deleted)
         if not progress.matches:
             try:
                 whole = await resolve_range(self.session, self.topic, None, None)

@@ -11,6 +11,7 @@ import numpy as np
 from sluice.api.choices import OnError
 from sluice.browse.reading import build_record
 from sluice.browse.session import BrowseError
+from sluice.cel.operations import TypeMismatch
 from sluice.kafka.records.batch import RecordBatch
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
@@ -39,6 +40,8 @@ class JudgedRecords:
     """The earliest and the latest timestamp of the matches; empty if none has one."""
     problems: tuple[ProblemCount, ...] = ()
     """The ``unjudged`` records by cause."""
+    mismatched: int = 0
+    first_mismatch: str | None = None
 
 
 class RecordJudge:
@@ -95,11 +98,12 @@ class RecordJudge:
             wanted[rows] = np.fromiter(map(columns.data.find, repeat(self._text), *bounds), np.int64, len(rows)) >= 0
         wanted = self._matcher.select(columns, wanted)
         errors = []
+        mismatches: dict[int, TypeMismatch] = {}
         try:
             for row, result in self._bytes.judge(columns, wanted.copy(), span.partition) if self._bytes else ():
                 wanted[row] = result is True
             for row, result in (
-                self._expression.judge(columns, wanted.copy(), span.partition) if self._expression else ()
+                self._expression.judge(columns, wanted.copy(), span.partition, mismatches) if self._expression else ()
             ):
                 if self._unevaluated:
                     wanted[row] = not isinstance(result, bool) and self._unevaluated in (ALL_CAUSES, result.problem)
@@ -114,6 +118,8 @@ class RecordJudge:
         reached = int(columns.offsets[rows[-1]]) + 1 if is_cut else min(batches.next_offset, span.end)
         errors = [error for error in errors if error.offset < reached]
         first = next((f"offset {one.offset} of partition {span.partition}: {one.reason}" for one in errors), None)
+        compared = [(offset, one) for row, one in mismatches.items() if (offset := columns.offsets[row]) < reached]
+        example = next((f"offset {offset} of partition {span.partition}: {one}" for offset, one in compared), None)
         data, shown = memoryview(columns.data), rows[:0] if count_only else rows
         parts = (
             column[shown].tolist() for column in (columns.offsets, columns.timestamps, columns.content, columns.ends)
@@ -125,4 +131,4 @@ class RecordJudge:
         times = columns.timestamps[rows]
         times = times[times >= 0]
         ends = (int(times.min()), int(times.max())) if len(times) else ()
-        return JudgedRecords(reached, len(rows), records, len(errors), first, ends, sum_problems(errors))
+        return JudgedRecords(reached, len(rows), records, len(errors), first, ends, sum_problems(errors), len(compared), example)

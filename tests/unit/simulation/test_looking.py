@@ -1,5 +1,6 @@
 """Stories of a person who looks at Kafka; the subjects' checks judge each command."""
 
+import json
 import zlib
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from tests.simulation.history import story
 from tests.simulation.kafka import NewRecord
 from tests.simulation.subjects.cluster import CLUSTER_REF
+from tests.simulation.subjects.replays.episodes import apply_topic
 
 
 def test_a_search_is_incomplete_while_an_open_transaction_hides_a_match():
@@ -25,6 +27,33 @@ def test_a_search_for_deleted_records_ends_with_3_and_says_what_the_topic_has():
         result = simulation.command("topic", "search", "history", "--from", "100h", "--to", "50h", "-n", "shop")
         assert result.exit_code == 3
         assert "the topic has records from" in result.stderr
+
+
+def test_a_search_says_how_often_its_expression_compared_different_types():
+    with story("looking", 1) as simulation:
+        simulation.kafka.create_topic("parcels", 1, {}, replicas=1)
+        for id_ in ("16", 17, 4711, "17", 17, "17"):
+            simulation.kafka.produce("parcels", 0, NewRecord(b"k", json.dumps({"id": id_}).encode()))
+        search = "topic", "search", "parcels", "-n", "shop", "--where"
+        example = "offset 1 of partition 0: value.id == '17' compares int with string"
+        found = simulation.command(*search, "value.id == '17'")
+        assert found.exit_code == 0
+        assert "in 3 records, the expression compares values of different types" in found.stderr
+        assert example in found.stderr
+        limited = json.loads(simulation.command(*search, "value.id == '17'", "--count", "-o", "json", "--limit", "1").stdout)
+        assert (limited["matches"], limited["typeMismatches"], limited["firstTypeMismatch"]) == (1, 2, example)
+        assert "different types" not in simulation.command(*search, "string(value.id) == '17'").stderr
+
+
+def test_a_search_finds_a_protobuf_enum_by_its_name():
+    with story("looking", 1) as simulation:
+        definition = 'syntax = "proto3"; message Order { enum S { NEW = 0; PLACED = 1; SHIPPED = 2; } S status = 1; }'
+        apply_topic(simulation, "parcels", {"partitions": 1, "schema": {"format": "Protobuf", "definition": definition}})
+        for status in (1, 2, 2):
+            simulation.kafka.produce("parcels", 0, NewRecord(b"k", bytes([8, status])))
+        search = "topic", "search", "parcels", "-n", "shop", "--count", "--where"
+        counts = [simulation.command(*search, f"value.status {sign} 'SHIPPED'").stdout for sign in ("==", "!=")]
+        assert counts == ["2\n", "1\n"]
 
 
 def test_a_user_that_may_only_write_has_another_one_look_at_the_keys(tmp_path):

@@ -25,6 +25,7 @@ class SearchProgress:
         offsets: in the range. Of these, ``read`` were read, and ``deleted`` expired before the search got to them.
         unjudged: records for which the expression can't be evaluated; ``first_unjudged`` names one, and the cause.
         problems: the same records, by cause.
+        mismatched: records in which a comparison met different types; ``first_mismatch`` names one, and the types.
         unevaluated: set if the search lists such records as its matches: `ALL_CAUSES`, or their cause.
         expired: Kafka had deleted the beginning of the range before the search.
         ended: None while the search runs.
@@ -44,6 +45,8 @@ class SearchProgress:
     problems: tuple[ProblemCount, ...] = ()
     unevaluated: str | None = None
     expired: bool = False
+    mismatched: int = 0
+    first_mismatch: str | None = None
 
     @property
     def complete(self) -> bool:
@@ -67,6 +70,15 @@ class SearchProgress:
         return (
             f"the earliest record found is from {format_ms(self.times[0])}, the latest from {format_ms(self.times[1])}"
         )
+
+    def describe_mismatches(self) -> list[str]:
+        """The note on comparisons of different types, if there were any. They leave no gap, but are mostly a slip."""
+        if not self.mismatched:
+            return []
+        return [
+            f"in {format_count(self.mismatched, 'record')}, the expression compares values of different types, which"
+            f" are never equal, such as at {self.first_mismatch}"
+        ]
 
     def list_gaps(self) -> list[str]:
         """The reasons that the range may have more matches."""
@@ -96,6 +108,8 @@ class SearchProgress:
             "offsetsDeleted": self.deleted,
             "unjudged": self.unjudged,
             "unjudgedCauses": {one.cause.value: one.records for one in self.problems},
+            "typeMismatches": self.mismatched,
+            "firstTypeMismatch": self.first_mismatch,
             "ended": self.ended,
             "complete": self.complete,
             "gaps": self.list_gaps(),
