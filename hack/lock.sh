@@ -1,13 +1,16 @@
 #!/bin/sh
 # Resolves uv.lock (what makes the Python environment), requirements.lock (what the operator image holds) and
 # requirements-dev.lock, with hashes and without the address of any registry.
+# With --keep, packages keep their locked versions, so that only a change of pyproject.toml shows.
 set -eu
+upgrade=--upgrade
+[ "${1:-}" != --keep ] || upgrade=--no-upgrade
 cd "$(dirname "$0")/.."
 # Links of a local package folder would get into the files.
 unset PIP_FIND_LINKS UV_FIND_LINKS || true
 compile() {
     "${VENV:-.venv}/bin/uv" pip compile -q --python-version 3.11 --generate-hashes --no-emit-index-url \
-        --no-emit-find-links --custom-compile-command "make lock" --upgrade "$@"
+        --no-emit-find-links --custom-compile-command "make lock" "$upgrade" "$@"
 }
 echo uv | compile --universal - -o hack/uv.lock
 # For the image's Python alone: other versions have other packages, and pip would go by the one that runs it.

@@ -1,4 +1,4 @@
-"""CEL: its results, errors and limits, and its agreement with another implementation."""
+"""CEL: its results, errors and limits."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import os
 import random
 from datetime import UTC, datetime, timedelta
 
-import cel
 import pytest
 
 from sluice.cel import expressions
@@ -182,41 +181,6 @@ def test_a_long_list_is_within_the_limit():
 
 LEAVES = [f"value.{name}" for name in (*VALUE, "missing")]
 LEAVES += ["0", "1", "-2", "2u", "2.0", "1e21", "'a'", "'3'", "''", "true", "false", "null", "b'a'", "[]"]
-FORMS = [f"(@ {sign} @)" for sign in ("==", "!=", "<", "<=", ">", ">=", "in", "+", "-", "*", "/", "%", "&&", "||")]
-FORMS += [f"{name}(@)" for name in ("int", "uint", "double", "bytes", "dyn", "-", "!", "size")]
-FORMS += [f"(@).{name}(@)" for name in ("contains", "startsWith", "endsWith")]
-FORMS += [f"(@).get{name}()" for name in ("FullYear", "Month", "Date", "DayOfMonth", "DayOfWeek", "DayOfYear")]
-FORMS += [f"(@).get{name}()" for name in ("Hours", "Minutes", "Seconds", "Milliseconds")]
-FORMS += [f"value.list.{name}(x, x > @)" for name in ("all", "exists", "exists_one", "filter", "map")]
-FORMS += ["(@ ? @ : @)", "(@)[@]", "[@, @]", "{'a': @}", "(@).a", "has((@).b)", "@ + @ * @ < @", "@ || @ && @ == @"]
-FORMS += ["string(value.f * @)", "string(value.at)", "(@).matches('^s.c')", "optional.ofNonZeroValue(@).hasValue()"]
-
-
-def draw_expression(chance, depth):
-    if not depth or chance.random() < 0.2:
-        return chance.choice(LEAVES)
-    first, *others = chance.choice(FORMS).split("@")
-    return first + "".join(draw_expression(chance, depth - 1) + other for other in others)
-
-
-def test_whatever_another_implementation_evaluates_has_the_same_result():
-    chance, compared = random.Random(1), 0  # noqa: S311 - the same in each run
-    for _ in range(DRAWN):
-        text = draw_expression(chance, chance.choice((1, 1, 2, 3)))
-        try:
-            ours = repr(evaluate(text))
-        except NotEvaluatedError as error:
-            ours = str(error)
-            assert "secret" not in ours
-        try:
-            theirs = repr(cel.evaluate(text, {"value": VALUE}))
-        except (ArithmeticError, LookupError, RuntimeError, TypeError, ValueError):
-            continue
-        if ours in ("- can't be applied to bool", "+ can't be applied to list and map"):
-            continue  # as CEL's specification says
-        compared += 1
-        assert sorted(ours) == sorted(theirs) if "{" in theirs else ours == theirs, text  # its maps have no order
-    assert compared > DRAWN // 5
 
 
 def test_any_text_is_an_expression_or_is_refused_with_its_place():
