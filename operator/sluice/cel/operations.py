@@ -190,7 +190,7 @@ def is_in(scope: Scope, item: Any, among: Any, text: str = "") -> bool:
     if type(among) is list:
         found = _has_item(scope, item, among)
     elif type(among) is dict:
-        found = find_key(scope, item, among) is not None
+        found = item in among if type(item) is str else find_key(scope, item, among) is not None
     else:
         raise refuse_types("in", item, among)
     if not found and text and among and item is not None and type(next(iter(among))) is not type(item):
