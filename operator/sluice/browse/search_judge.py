@@ -131,4 +131,6 @@ class RecordJudge:
         times = columns.timestamps[rows]
         times = times[times >= 0]
         ends = (int(times.min()), int(times.max())) if len(times) else ()
-        return JudgedRecords(reached, len(rows), records, len(errors), first, ends, sum_problems(errors), len(compared), example)
+        return JudgedRecords(
+            reached, len(rows), records, len(errors), first, ends, sum_problems(errors), len(compared), example
+        )

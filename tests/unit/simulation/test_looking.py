@@ -40,7 +40,9 @@ def test_a_search_says_how_often_its_expression_compared_different_types():
         assert found.exit_code == 0
         assert "in 3 records, the expression compares values of different types" in found.stderr
         assert example in found.stderr
-        limited = json.loads(simulation.command(*search, "value.id == '17'", "--count", "-o", "json", "--limit", "1").stdout)
+        limited = json.loads(
+            simulation.command(*search, "value.id == '17'", "--count", "-o", "json", "--limit", "1").stdout
+        )
         assert (limited["matches"], limited["typeMismatches"], limited["firstTypeMismatch"]) == (1, 2, example)
         assert "different types" not in simulation.command(*search, "string(value.id) == '17'").stderr
 
@@ -48,7 +50,9 @@ def test_a_search_says_how_often_its_expression_compared_different_types():
 def test_a_search_finds_a_protobuf_enum_by_its_name():
     with story("looking", 1) as simulation:
         definition = 'syntax = "proto3"; message Order { enum S { NEW = 0; PLACED = 1; SHIPPED = 2; } S status = 1; }'
-        apply_topic(simulation, "parcels", {"partitions": 1, "schema": {"format": "Protobuf", "definition": definition}})
+        apply_topic(
+            simulation, "parcels", {"partitions": 1, "schema": {"format": "Protobuf", "definition": definition}}
+        )
         for status in (1, 2, 2):
             simulation.kafka.produce("parcels", 0, NewRecord(b"k", bytes([8, status])))
         search = "topic", "search", "parcels", "-n", "shop", "--count", "--where"
