@@ -33,6 +33,7 @@ from sluice.schema.schema import Schema, Schemas
 from sluice.schema.versions import list_earlier_states
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, run_trial
 
+_MOST_TOPICS: Final = 10
 _BATCHES: Final = 8
 """Batches that are read from all over each topic's range."""
 
@@ -44,9 +45,10 @@ async def read_migrated_records(job: ReplayJob, plan: ReplayPlan, flags: AccessF
         typer.Exit: they can't be read; the cause has been printed.
     """
     found: list[MigratedRecord] = []
-    for spec, planned in zip(job.spec.parts, topic_plans(job.spec, plan), strict=True):
-        if not planned.offsets:
-            continue
+    topics = [pair for pair in zip(job.spec.parts, topic_plans(job.spec, plan), strict=True) if pair[1].offsets]
+    if len(topics) > _MOST_TOPICS:
+        print_note(f"records are shown only for the first {_MOST_TOPICS} of {len(topics)} topics")
+    for spec, planned in topics[:_MOST_TOPICS]:
         access = replace(flags, cluster=_name_cluster(spec.cluster_ref, job), namespace=job.namespace)
         async with connect(access, KafkaAction.READ, planned.source) as to:
             if plan.archive is not None:
