@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
+import subprocess
+import sys
 from collections import Counter
+from pathlib import Path
 
 import pytest
 from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
@@ -118,7 +122,7 @@ async def finish(world, key, replay):
 
 
 async def test_three_avro_versions_are_migrated_once_with_their_keys_although_workers_are_killed(
-    outside, ends, tmp_path
+    outside, ends, kubeconfig, tmp_path
 ):
     source, target = ends
     current = json.dumps(order({"name": "note", "type": "string", "default": "-"}, state=STATES[1], id="long"))
@@ -135,6 +139,15 @@ async def test_three_avro_versions_are_migrated_once_with_their_keys_although_wo
     migrations = [{"fromVersion": 1, "cel": "{'id': value.cents / 100, 'state': 'SHIPPED'}"}]
     asked = {"schema": "Migrate", "migrations": migrations, "partitioning": "ByKey"}
     key, replay = await start(outside, ends, tmp_path, {"format": "Avro", "keyFraming": "Confluent"}, asked)
+    (config := tmp_path / "client.json").write_text(json.dumps({"bootstrap.servers": source.kafka.bootstrap}))
+    command = ["replay", "plan", key.name, "-n", key.namespace, "--config", str(config), "-o", "json"]
+    options = {"env": os.environ | {"KUBECONFIG": str(kubeconfig)}, "capture_output": True, "text": True}
+    shown = await asyncio.to_thread(subprocess.run, [Path(sys.executable).parent / "sluice", *command], **options)
+    assert (shown.returncode, shown.stderr) == (0, "")
+    printed = json.loads(shown.stdout)
+    assert [one.get("defaultedFields") for one in printed["plan"]["schemaMap"]][:2] == [["value.note"], ["Order.note"]]
+    assert {one["version"] for one in printed["migrated"]} == {1, 2, 3}
+    assert all(json.loads(one["after"]) in values for one in printed["migrated"])
     smaller(replay, transaction_bytes=2_000, buffer_bytes=8_000, fetch_bytes=4_000)
     await asyncio.to_thread(killed_midway, replay, 2)
     assert (await finish(outside, key, replay))["progress"]["records"] == len(values)
