@@ -62,7 +62,11 @@ def find_in_page(text):
 
 def find_in_help(command: click.Command) -> Iterator[str]:
     """Help has no backticks, so an example is the longest expression from where a field of the value is named."""
-    for text in (command.help or "", command.epilog or "", *(getattr(one, "help", None) or "" for one in command.params)):
+    for text in (
+        command.help or "",
+        command.epilog or "",
+        *(getattr(one, "help", None) or "" for one in command.params),
+    ):
         yield from (one for one in find_in_command(text) if is_example(one))
         end = 0
         for begin in (found.start() for found in _FIELD.finditer(text)):

@@ -18,6 +18,7 @@ from sluice.kafka.schema_registry import RegistryClient
 from sluice.plan.replay.planning import delivery
 from sluice.plan.schema import compatibility
 from sluice.plan.topic.partitioners import DeliveryVerdict
+from sluice.schema import avro_encoding
 from sluice.schema.versions import VersionFinder
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
@@ -169,6 +170,12 @@ _DEFECTS = {
         "find",
         _find_current_version,
         _replay_across_reordered_symbols("Migrate"),
+    ),
+    "a dry run shows records": (
+        avro_encoding,
+        "count_in",
+        lambda *_: None,
+        lambda simulation: simulation.meanings.migrate(to="Avro", divisor="100.0"),
     ),
     "nothing incompatible is registered": (compatibility, "_list_differences", lambda *_: [], _change_to("rescaled")),
     "Sluice deletes no subject": (RegistryClient, "read_subject", _read_after_deleting, _change_to("noted")),
