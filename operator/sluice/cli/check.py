@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -14,16 +13,19 @@ import typer
 
 from sluice.api.base import API_VERSION, GROUP
 from sluice.api.objects import KINDS, Body, Key
+from sluice.cli.kubectl_documents import list_items
 from sluice.cli.kubectl_flags import describe_bad_name, fail
 from sluice.cli.manifest_files import DocumentPlace, read_manifests
 from sluice.cli.printing import format_output
 from sluice.plan.manifest_check import CheckLevel, ManifestChange, ManifestFinding, store_manifest
+from sluice.plan.manifest_size import warn_of_size
 from sluice.plan.text import format_count
 
 _MARKS: Final = (API_VERSION, f"{GROUP}/v", "apiVersion: sluice", "clusterRef")
 """A file in a folder is read if it has one of these."""
 _RENDER: Final = "check the output of kubectl kustomize FOLDER, with - as the path"
 _TEMPLATE: Final = "it is a template. Render it first, such as with helm template or envsubst, and check the output"
+_ONE_LIST: Final = "kubectl can't apply an array, or a List within a List: make the objects the items of one kind: List"
 _FORMER: Final = "for a Git ref, use its files: git worktree add --detach /tmp/old REF, then --against /tmp/old/FOLDER"
 
 
@@ -38,6 +40,12 @@ class _ManifestSet:
     invalid: dict[Key, Body] = field(default_factory=dict)
     faults: set[str] = field(default_factory=set)
     """The messages of the findings that only an edit of the manifests ends."""
+    remarks: list[dict[str, Any]] = field(default_factory=list)
+    """Findings about applying the files. They don't keep former manifests from being compared."""
+
+    def remark(self, level: CheckLevel, message: str, file: str, line: int, key: Key | None = None) -> None:
+        about = key._asdict() if key else {}
+        self.remarks.append({"level": level.value, "file": file, "line": line, **about, "message": message})
 
     def report(self, finding: ManifestFinding, key: Key | None = None, place: DocumentPlace | None = None) -> None:
         place = place or (self.places[key] if key else None)
@@ -54,6 +62,7 @@ def run_check(sources: Sequence[str], against: Sequence[str], namespace: str, ou
         if source != "-" and not (source and Path(source).exists()):
             fail(f"{source!r} is no file or folder" + (f": {_FORMER}" if source in against else ""), 2)
     new, old = _read_set(sources, namespace), _read_set(against, namespace)
+    new.findings += new.remarks
     for found in old.findings:
         if found["level"] != CheckLevel.UNCHECKED:
             # No change could mend a manifest if its former fault failed the check.
@@ -105,12 +114,25 @@ def _read_set(sources: Sequence[str], namespace: str) -> _ManifestSet:
             for message in messages:
                 found.report(ManifestFinding(level, message))
         for document, place in zip(files.documents, files.places, strict=True):
-            for body, inner in _list_objects(document, place):
+            objects = list(_list_objects(document, place))
+            _add_remarks(found, place, [inner for _, inner in objects])
+            for body, inner in objects:
                 if Path(place.file).resolve() in files.patches:
                     found.report(ManifestFinding(CheckLevel.INCOMPLETE, f"this is a patch: {_RENDER}"), place=inner)
                 else:
-                    _add_object(found, json.loads(json.dumps(body, default=str)), inner, namespace)
+                    _add_object(found, body, inner, namespace)
     return found
+
+
+def _add_remarks(found: _ManifestSet, place: DocumentPlace, objects: list[DocumentPlace]) -> None:
+    """Report where kubectl would apply less than a document says, if that may concern objects of Sluice."""
+    if objects or API_VERSION in place.document.text:
+        for line, message, is_error in place.document.remarks:
+            found.remark(CheckLevel.ERROR if is_error else CheckLevel.WARNING, message, place.file, line)
+    if any(inner.path and inner.path[:-1] != ("items",) for inner in objects):
+        # An array on standard input may be jq's selection from manifests that are applied in another way.
+        level = CheckLevel.WARNING if place.file == "-" else CheckLevel.ERROR
+        found.remark(level, _ONE_LIST, place.file, place.find_line(()))
 
 
 def _list_objects(document: Any, place: DocumentPlace) -> Iterator[tuple[Body, DocumentPlace]]:
@@ -120,8 +142,8 @@ def _list_objects(document: Any, place: DocumentPlace) -> Iterator[tuple[Body, D
             yield from _list_objects(item, place.enter(at))
     elif isinstance(document, dict):
         kind, version = str(document.get("kind")), document.get("apiVersion")
-        if kind.endswith("List"):
-            yield from _list_objects(document.get("items"), place.enter("items"))
+        if kind not in KINDS and (items := list_items(document)) is not None:
+            yield from _list_objects(items, place.enter("items"))
         elif str(version).lower().startswith("sluice") or (kind in KINDS and "." not in str(version)):
             yield document, place
 
@@ -147,5 +169,7 @@ def _add_object(found: _ManifestSet, body: Body, place: DocumentPlace, namespace
     )
     for error in errors:
         found.report(error, key, place)
+    if not errors and (warning := warn_of_size({**body, "metadata": metadata})):
+        found.remark(CheckLevel.WARNING, warning, place.file, place.find_line(()), key)
     found.faults |= {error.message for error in errors} - {_TEMPLATE}
     (found.invalid if errors else found.bodies)[key] = stored

@@ -9,12 +9,12 @@ import sys
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
 import yaml
 
+from sluice.cli.kubectl_documents import ManifestDocument, read_documents
 from sluice.cli.text_files import decode_text
 from sluice.plan.importing.from_strimzi import RENDER_FIRST
 
@@ -29,55 +29,21 @@ class _ManifestLoader(yaml.SafeLoader):
 _ManifestLoader.add_constructor("tag:yaml.org,2002:value", lambda _, node: node.value)
 
 
-class _KubectlLoader(_ManifestLoader):
-    """Reads plain values as kubectl does: ``y`` is true, ``1e3`` a number, and dates and ``1:30`` are text."""
-
-    def resolve(self, kind: Any, value: Any, implicit: Any) -> Any:
-        tag = super().resolve(kind, value, implicit)  # type: ignore[no-untyped-call]
-        if kind is not yaml.ScalarNode or not implicit[0]:
-            return tag
-        if ":" in value or tag.endswith("timestamp"):
-            return self.DEFAULT_SCALAR_TAG
-        if re.fullmatch(r"[-+]?[0-9]+(\.[0-9]*)?[eE][-+]?[0-9]{1,2}", value):
-            return "tag:yaml.org,2002:float"
-        return "tag:yaml.org,2002:bool" if value in ("y", "Y", "n", "N") else tag
-
-
-_KubectlLoader.bool_values = {**yaml.SafeLoader.bool_values, "y": True, "n": False}
-
-
 @dataclass(frozen=True)
 class DocumentPlace:
-    """The place of a document or of its part. ``path`` begins with the document's number in the file's ``text``."""
+    """A document in its file, or the part of it that ``path`` leads to."""
 
     file: str
-    text: str
-    path: tuple[str | int, ...]
+    document: ManifestDocument
+    path: tuple[str | int, ...] = ()
 
     def enter(self, step: str | int) -> DocumentPlace:
         """The place of a field or an item."""
         return replace(self, path=(*self.path, step))
 
-    def find_line(self, path: tuple[str | int, ...]) -> int | None:
-        """The line of a field, or of the nearest one around it; None in JSON values in a row."""
-        node, line = _compose(self.text), None
-        for step in (*self.path, *path):
-            if isinstance(node, yaml.MappingNode):
-                parts = {key.value: (key, value) for key, value in node.value}
-            else:
-                parts = {at: (item, item) for at, item in enumerate(node.value) if isinstance(item, yaml.Node)}
-            if step not in parts:
-                break
-            line, node = parts[step][0].start_mark.line + 1, parts[step][1]
-        return line
-
-
-@lru_cache(4)
-def _compose(text: str) -> yaml.Node:
-    try:
-        return yaml.SequenceNode("", list(yaml.compose_all(text.replace("\t", " "), yaml.SafeLoader)))
-    except yaml.YAMLError:
-        return yaml.SequenceNode("", [])
+    def find_line(self, path: tuple[str | int, ...]) -> int:
+        """The line of a field, or of the nearest one around it."""
+        return self.document.find_line((*self.path, *path))
 
 
 @dataclass
@@ -88,7 +54,7 @@ class ManifestFiles:
     unread: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     places: list[DocumentPlace] = field(default_factory=list)
-    """One for each document."""
+    """With ``to_check``, one for each document."""
     patches: set[Path] = field(default_factory=set)
     """The files that a kustomization in the folder names as patches."""
     patched_kinds: dict[Path, set[str]] = field(default_factory=dict)
@@ -100,11 +66,11 @@ class ManifestFiles:
 def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = False) -> ManifestFiles:
     """Read a file, standard input (``-``), or those files in a folder and below it that mention one of these kinds.
 
-    ``to_check``: the manifests are checked, not converted, so values get the types that kubectl gives them.
+    ``to_check``: the manifests are checked, not converted, so they are read exactly as kubectl reads them.
     """
     found, path, verb = ManifestFiles(), Path(source), "check" if to_check else "convert"
     is_folder = source != "-" and path.is_dir()
-    for file in _list_files(path, found, verb) if is_folder else [path]:
+    for file in _list_files(path, found, verb, with_hidden=to_check) if is_folder else [path]:
         if is_folder and file.stem.lower() == "kustomization":
             found.patches.update(_list_patches(file))
             with suppress(OSError, ValueError):  # its note says that it isn't used
@@ -118,15 +84,17 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
             letters = data.replace(b"\0", b"").lower()
             if is_folder and not any(kind.lower().encode() in letters for kind in kinds):
                 continue
-            if is_folder and file.suffix.lower() not in _SUFFIXES:
+            if is_folder and (file.suffix if to_check else file.suffix.lower()) not in _SUFFIXES:
                 found.notes.append(
                     f"{file} is skipped, since its name ends with {file.suffix}. If it is a template, {verb} its"
                     " rendered output"
                 )
+            elif to_check:
+                documents = _read_as_kubectl(data)
+                found.documents += [document.value for document in documents]
+                found.places += [DocumentPlace(str(file), document) for document in documents]
             else:
-                documents = _parse(text := decode_text(data), kinds, to_check=to_check)
-                found.documents += documents
-                found.places += [DocumentPlace(str(file), text, (at,)) for at in range(len(documents))]
+                found.documents += _parse(decode_text(data), kinds)
         except (OSError, ValueError) as error:
             why = error.strerror if isinstance(error, OSError) else error
             found.unread.append(f"{'the input' if source == '-' else file} can't be read: {why}")
@@ -142,8 +110,11 @@ def _list_patches(kustomization: Path) -> Iterator[Path]:
             yield (kustomization.parent / (patch if isinstance(patch, str) else patch.get("path", ""))).resolve()
 
 
-def _list_files(folder: Path, found: ManifestFiles, verb: str) -> list[Path]:
-    """Manifests and templates (``topic.yaml.j2``) below a folder, but no hidden ones. Skips are noted in ``found``."""
+def _list_files(folder: Path, found: ManifestFiles, verb: str, *, with_hidden: bool) -> list[Path]:
+    """Manifests and templates (``topic.yaml.j2``) below a folder, but not in hidden folders. ``found`` notes skips.
+
+    ``with_hidden``: also manifests whose own names are hidden, which kubectl applies.
+    """
 
     def note_unread(error: OSError) -> None:
         found.unread.append(f"{error.filename} can't be read: {error.strerror}")
@@ -155,23 +126,32 @@ def _list_files(folder: Path, found: ManifestFiles, verb: str) -> list[Path]:
         found.notes += [
             f"{link} is skipped, since it is a link to a folder. {verb.title()} it separately" for link in links
         ]
-        files += (Path(parent, name) for name in names if not name.startswith("."))
+        paths = (Path(parent, name) for name in names)
+        files += (path for path in paths if not path.name.startswith(".") or (with_hidden and path.suffix in _SUFFIXES))
     return sorted(
         file for file in files if file.name == "Kustomization" or _SUFFIXES & set(map(str.lower, file.suffixes))
     )
 
 
-def _parse(text: str, kinds: Collection[str], *, to_check: bool) -> list[Any]:
+def _read_as_kubectl(data: bytes) -> list[ManifestDocument]:
+    try:
+        return read_documents(data)
+    except ValueError:
+        if b"{{" in data:
+            raise ValueError(f"{_TEMPLATE}. {RENDER_FIRST.replace('convert', 'check')}") from None
+        raise
+
+
+def _parse(text: str, kinds: Collection[str]) -> list[Any]:
     try:
         return list(_parse_json(text))
     except json.JSONDecodeError:
         pass  # YAML is next, and its errors name line and cause
     try:
-        return list(_parse_yaml(_KubectlLoader(text) if to_check else _ManifestLoader(text), kinds))
+        return list(_parse_yaml(_ManifestLoader(text), kinds))
     except yaml.YAMLError as error:
         if "{{" in text:
-            advice = RENDER_FIRST.replace("convert", "check") if to_check else RENDER_FIRST
-            raise ValueError(f"{_TEMPLATE}. {advice}") from None
+            raise ValueError(f"{_TEMPLATE}. {RENDER_FIRST}") from None
         mark, problem = getattr(error, "problem_mark", None), getattr(error, "problem", None)
         where = f"line {mark.line + 1} isn't YAML: {problem}" if mark else " ".join(str(error).split())
         raise ValueError(where) from None

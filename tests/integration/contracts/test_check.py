@@ -5,19 +5,21 @@ from __future__ import annotations
 import asyncio
 import json
 import subprocess
+from bisect import bisect
 from functools import partial
 from pathlib import Path
 
 from e2e.cluster.embedded import binaries
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.cli.check import run_check
+from sluice.plan.manifest_size import warn_of_size
 from tests.integration.support.admission import admission
 from tests.integration.support.replica import running_replica
 from tests.integration.support.waiting import eventually
 from tests.integration.support.world import World
 from tests.support.helm import Helm
 from tests.unit.cel.typed_orders import PROTOBUF
-from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, NOON, TOPIC, make_manifest, start_replay
+from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, NOON, TOPIC, make_list, make_manifest, start_replay
 
 
 async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig: Path, tmp_path: Path, capsys):
@@ -50,11 +52,11 @@ async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig
     old = [make_paused(kind, f"n{at}", spec) for at, (kind, spec, _, _) in enumerate(CHANGES) if spec]
     new = [make_paused(kind, f"n{at}", spec) for at, (kind, _, spec, _) in enumerate(CHANGES)]
     for name, bodies in (("old", old), ("new", new)):
-        (tmp_path / f"{name}.json").write_text(json.dumps([demo, *bodies]))
+        (tmp_path / f"{name}.json").write_text(json.dumps(make_list([demo, *bodies])))
     assert run_check([str(tmp_path / "new.json")], [str(tmp_path / "old.json")], home, "json") == 1
     errors = [found for found in json.loads(capsys.readouterr().out)["findings"] if found["level"] == "error"]
 
-    made = await apply({"apiVersion": "v1", "kind": "List", "items": [demo, *old]})
+    made = await apply(make_list([demo, *old]))
     assert made.returncode == 0, made.stderr
     with running_replica(kubeconfig, home, tmp_path) as replica:
         await eventually(replica.ready, "the replica is ready")
@@ -78,3 +80,22 @@ async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig
             assert refused.returncode == 1
             assert refused.stderr.strip().endswith("Did you mean: value.status != 'SHIPPED'")
             assert (await apply(select_orders("value.status != 'SHIPPED'"))).returncode == 0
+
+
+async def test_the_warning_of_size_begins_at_the_byte_at_which_kubectl_apply_fails(
+    world: World, kubeconfig: Path, tmp_path: Path
+):
+    def make_topic(length):
+        schema = {"format": "Protobuf", "definition": "a", "imports": {"a.proto": "// <é>\n" + "x" * length}}
+        return make_manifest("Topic", "large", TOPIC | {"schema": schema}, namespace=world.namespace)
+
+    def is_applied(length, *flags):
+        command = [str(binaries.kubectl()), f"--kubeconfig={kubeconfig}", f"--cache-dir={tmp_path}", "apply", "-f-"]
+        given = json.dumps(make_topic(length)).encode()
+        return subprocess.run([*command, "--dry-run=server", *flags], input=given, capture_output=True).returncode == 0
+
+    first = bisect(range(300_000), False, key=lambda length: bool(warn_of_size(make_topic(length))))
+    outcomes = await asyncio.to_thread(
+        lambda: [is_applied(first - 1), is_applied(first), is_applied(first, "--server-side")]
+    )
+    assert outcomes == [True, False, True]

@@ -14,6 +14,10 @@ def make_manifest(kind, name, spec, **metadata):
     return {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}
 
 
+def make_list(items):
+    return {"apiVersion": "v1", "kind": "List", "items": items}
+
+
 def with_versions(*definitions, **more):
     versions = [{"id": at, "definition": text} for at, text in enumerate(definitions, 1)]
     current = {"definition": definitions[-1], "schemaId": len(definitions), "versions": versions[:-1]}

@@ -22,6 +22,7 @@ from tests.unit.cli.manifest_changes import (
     TOPIC,
     V1,
     V2,
+    make_list,
     make_manifest,
     with_pattern,
     with_versions,
@@ -67,8 +68,8 @@ def list_rules():
 
 
 def check_change(old, new):
-    write("old.json", json.dumps(old))
-    write("new.json", json.dumps(new))
+    for name, content in (("old.json", old), ("new.json", new)):
+        write(name, json.dumps(make_list(content) if isinstance(content, list) else content))
     return run("new.json", "--against", "old.json")
 
 
@@ -155,7 +156,16 @@ def test_a_moved_file_is_compared_however_it_was_saved(content, line):
         (ORDERS.replace("{name: demo}", "{name: n}"), "put it in quotes"),
         (ORDERS.replace("  name: orders", "  name: orders\n  lables: {}"), "did you mean labels?"),
         (ORDERS.replace("  name: orders", "  name: orders\n  labels: {chart: c-1.0+b}"), "metadata.labels.chart"),
-        (ORDERS + "  partitions: 7\n", "a second time"),
+        (ORDERS + "  partitions: 7\n", "new/a.yaml:8: error: the field partitions is there a second time"),
+        (ORDERS.replace("orders", "1e3"), "metadata.name"),
+        (f"{ORDERS}...\n{FEWER}", "new/a.yaml:9: error: kubectl ignores the text from here"),
+        (f"--- {json.dumps(yaml.safe_load(ORDERS))}", "in line 1, kubectl allows only a comment after ---"),
+        (f"%YAML 1.2\n---\n{ORDERS}", "line 1 is a directive"),
+        (f"a: &spec {{}}\n---\n{ORDERS}  config: *spec", "line 10 has *spec, but its document has no such anchor"),
+        (ORDERS + "  config: &a {b: *a}", "an anchor contains itself"),
+        (ORDERS + "a0: &a0 [1]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(60)), "too often"),
+        (json.dumps([yaml.safe_load(ORDERS)]), "kubectl can't apply an array"),
+        (ORDERS.encode("utf-16-le"), "save the file in UTF-8"),
         (f"{ORDERS}---\n{ORDERS}", "it is also in new/a.yaml:1"),
         (f"{ORDERS}---\n{ORDERS.replace('orders', 'again')}  topicName: orders", "has the name orders in Kafka too"),
         (f"{ORDERS.replace('orders', 'a.b')}---\n{ORDERS}  topicName: a_b", "collides with a.b"),
@@ -165,6 +175,37 @@ def test_what_cannot_be_applied_fails_with_its_cause(content, words):
     write("new/a.yaml", content)
     code, said = run("new")
     assert (code, words in said) == (1, True), said
+
+
+@pytest.mark.parametrize(
+    ("content", "words"),
+    [
+        (ORDERS.replace("6", "\t6\t# a tab"), "warning: 0"),
+        (ORDERS.replace("6", "0o6") + "  config: {retention.ms: 6.048e8}", "warning: 0"),
+        (ORDERS.replace("  name: orders", "  name: orders\n  labels: {1: a, on: b}"), "warning: 0"),
+        (f"# für\n{ORDERS}".encode("latin-1"), "new/.a.yaml:1: warning: this line isn't in UTF-8"),
+        (FEWER + "  <<: {partitions: 6}", "new/.a.yaml:8: warning: kubectl replaces the field partitions above <<"),
+    ],
+)
+def test_what_kubectl_reads_as_the_same_topic_is_no_change(content, words):
+    write("old/a.yaml", ORDERS + "  config: {retention.ms: 604800000}" * ("config" in str(content)))
+    write("new/.a.yaml", content)
+    code, said = run("new", "--against", "old")
+    assert (code, "1 object, 0 new or changed" in said, words in said) == (0, True, True), said
+
+
+def test_a_former_manifest_with_a_field_twice_counts_with_its_last_value():
+    write("old/a.yaml", ORDERS.replace("6", "1") + "  partitions: 6\n")
+    code, said = run("-", "--against", "old", given=FEWER)
+    assert (code, "partitions can't be lowered" in said, "second time" in said) == (1, True, False), said
+
+
+@pytest.mark.parametrize(("files", "words"), [(1, "warning: 0"), (2, "--server-side"), (8, "usually stores at most")])
+def test_an_object_that_is_too_large_to_apply_gets_a_warning(files, words):
+    large = {"imports": {"a.json": json.dumps({"description": "x" * 200_000})}, "definition": "{}"}
+    schema = {"format": "JSONSchema", **large, "versions": [large] * (files - 1)}
+    code, said = check_spec("Topic", None, TOPIC | {"schema": schema})
+    assert (code, words in said) == (0, True), said
 
 
 def test_dates_without_quotes_are_text_as_for_kubectl():
@@ -297,3 +338,12 @@ def test_a_released_replay_with_an_unknown_function_can_still_get_more_workers()
     old = GOOD["ReplayJob"] | {"select": {"value": {"cel": "key == 'a' || lower(key) == 'a'"}}}
     code, said = check_spec("ReplayJob", old, old | {"parallelism": 3})
     assert code == 0, said
+
+
+def test_the_guides_change_from_version_1_to_2_passes_and_the_mistakes_that_it_names_fail():
+    guide = (EXAMPLES.parent / "docs/guides/topic-schemas.md").read_text().partition("### From version 1 to")[2]
+    old, new = (block.partition("```")[0] for block in guide.split("```yaml\n")[1:3])
+    write("old.yaml", old)
+    without_default, without_first = new.replace(', "default": ""', ""), new.partition("versions:")[0] + "versions: []"
+    texts = new, without_default, new.replace("schemaId: 2", "schemaId: 1"), without_first
+    assert [run("-", "--against", "old.yaml", given=text)[0] for text in texts] == [0, 1, 1, 1]

@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 from sluice.cli.main import app
 from tests.unit.cel.typed_orders import AVRO, make_closed
-from tests.unit.cli.manifest_changes import CLUSTER, NOON, TOPIC, make_manifest, start_replay
+from tests.unit.cli.manifest_changes import CLUSTER, NOON, TOPIC, make_list, make_manifest, start_replay
 
 WRONG = start_replay(NOON, select={"value": {"cel": "value.id == 17"}})
 OF_AVRO = {"format": "Avro", "definition": AVRO.definition}
@@ -20,7 +20,9 @@ def check(tmp_path):
         others = [make_manifest("MessagingCluster", "demo", CLUSTER | {"schemaRegistry": {"url": "https://registry"}})]
         others += [make_manifest("Topic", "orders", TOPIC | {"schema": schema})] if schema else []
         for name, spec in (("new.json", replay), ("old.json", former)):
-            (tmp_path / name).write_text(json.dumps(others + [make_manifest("ReplayJob", "it", spec)] * bool(spec)))
+            (tmp_path / name).write_text(
+                json.dumps(make_list(others + [make_manifest("ReplayJob", "it", spec)] * bool(spec)))
+            )
         arguments = ["check", str(tmp_path / "new.json"), "--against", str(tmp_path / "old.json")]
         result = CliRunner().invoke(app, arguments, catch_exceptions=False)
         return result.exit_code, result.output
