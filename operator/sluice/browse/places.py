@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -11,6 +12,7 @@ from typing import Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, InvalidSpecError, Key, Topic, clusters_of, key_of, parse
+from sluice.api.reasons import Reason
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
@@ -142,10 +144,24 @@ async def require_same_kafka(kube: Kube, session: KafkaSession, cluster: Key) ->
             )
 
 
+def find_missing_clusters(clusters: Iterable[Body], objects: Iterable[Body]) -> set[Key]:
+    """The clusters that ``objects`` name in vain, such as by a mistyped ``clusterRef``.
+
+    The objects' status decides, since tenants may not read the clusters that they use.
+    """
+    missing, found = set[Key](), set(map(key_of, clusters))
+    for body in objects:
+        reasons = {one.get("reason") for one in (body.get("status") or {}).get("conditions") or ()}
+        (missing if Reason.CLUSTER_NOT_FOUND in reasons else found).update(clusters_of(body))
+    return missing - found
+
+
 async def _list_clusters(kube: Kube, namespace: str) -> list[Key]:
     kinds = (_CLUSTER, "User", "Topic", "ConsumerGroup")
     own, *using = await asyncio.gather(*(_list_permitted(kube, kind, namespace) for kind in kinds))
-    return sorted({*map(key_of, own), *(key for bodies in using for body in bodies for key in clusters_of(body))})
+    objects = [body for bodies in using for body in bodies]
+    named = {*map(key_of, own), *(key for body in objects for key in clusters_of(body))}
+    return sorted(named - find_missing_clusters(own, objects) or named)
 
 
 async def _list_permitted(kube: Kube, kind: str, namespace: str | None) -> list[Body]:

@@ -188,7 +188,9 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
             expect(card(page, "Members")).to_contain_text(re.compile(f"board-0.*{topic}: 0-2"))
 
             field(page, "To").click()
-            type_slowly(page, "Latest\t\t \t\n")  # past the name, clear "Only move back", and press Plan
+            type_slowly(page, "Latest\n")
+            expect(card(page, "Rewind")).to_contain_text('moves nothing. To skip records, clear "Only move back"')
+            type_slowly(page, "\t\t \t\n")  # past the name, clear "Only move back", and press Plan
             expect(button(page, "Start Rewind")).to_be_disabled()
             page.get_by_label("Skip up to 300 unread records").check()
             expect(button(page, "Start Rewind")).to_be_enabled()
@@ -201,6 +203,9 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
             button(page, "Plan").click()
             expect(card(page, "Rewind")).to_contain_text("Offsets back1,860")
             expect(card(page, "Rewind")).to_contain_text("the Rewind waits up to 10 min")
+            expect(card(page, "Rewind").locator(".partition")).to_have_text([f"{topic}-{n}" for n in range(3)])
+            cut = "(cells) => cells.filter((cell) => cell.scrollWidth > cell.clientWidth).length"
+            assert card(page, "Rewind").get_by_role("cell").evaluate_all(cut) == 0
             button(page, "Start Rewind").click()
             expect(card(page, "State")).to_contain_text("board-0")
             expect(field(page, "Selection")).to_contain_text("Moves to2013-03-02T12:00:00Z")
@@ -210,6 +215,12 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
         button(page, "Undo…").click()
         button(page, "Yes, undo it").click()
         expect(card(page, "State").locator("header")).to_contain_text("Undone")
+
+        page.set_viewport_size({"width": 390, "height": 800})
+        page.go_back()
+        expect(page.locator(".mark.bad span")).to_be_visible()
+        lane, name = (page.locator(one).bounding_box() for one in (".lane:has(.mark.bad)", ".mark.bad span"))
+        assert lane["x"] - 1 <= name["x"] <= lane["x"] + lane["width"] - name["width"] + 1
 
     await browse(here, "groups", story)
     assert await committed(here, group) == before

@@ -138,6 +138,16 @@ async def test_no_cluster_or_several_are_refused_with_the_choice(kube: Any) -> N
         await locate_topic(kube, "shop", "same", None)
 
 
+@pytest.mark.parametrize("forbidden", [set(), {"MessagingCluster"}])
+async def test_a_mistyped_cluster_of_a_colleague_is_no_second_cluster(kube: Any, forbidden: set[str]) -> None:
+    kube.add_user("reader", "Read")
+    kube.forbidden = forbidden
+    not_found = {"conditions": [{"type": "Ready", "status": "False", "reason": "ClusterNotFound"}]}
+    kube.add("Topic", "shop/typo", "dem")["status"] = not_found
+    kube.add("Topic", "shop/older-than-its-cluster")["status"] = not_found
+    assert await locate_cluster(kube, "shop", None) == DEMO
+
+
 async def test_a_topic_is_found_by_either_name_in_any_namespace_and_without_an_object(kube: Any) -> None:
     kube.add("Topic", "shop/orders", topicName="Shop.Orders", partitions=1)
     kube.add("Topic", "bank/rates", partitions=1)["status"] = {"topicId": "a"}

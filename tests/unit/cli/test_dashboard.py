@@ -503,7 +503,7 @@ def test_the_summary_for_an_approver_has_every_condition_and_change():
     overrides = [{"partition": 2, "to": {"offset": 0}}]
     spec["source"]["range"] = {"from": {"ago": "6h"}, "partitions": [0, 2], "overrides": overrides}
     spec["target"] |= {"schema": "Migrate", "migrations": [{"fromVersion": 1, "cel": "{'id': value.id}"}]}
-    spec |= {"excludeReplayed": True, "headers": {"drop": ["trace"]}}
+    spec |= {"excludeReplayed": True, "ordering": "AcceptReordering", "headers": {"drop": ["trace"]}}
     spec["select"] = {
         "key": {"exact": ["a", 'b" or "c']},
         "headers": [{"name": "app", "regex": "^x"}, {"name": "retry", "absent": True}, {"name": "id"}],
@@ -521,6 +521,7 @@ def test_the_summary_for_an_approver_has_every_condition_and_change():
         ("If it can't be evaluated", "the record is taken"),
         ("Of each key", "only the last selected record"),
         ("Left out", "records that a replay has written"),
+        ("Order", "old values may follow newer ones of the same key in the target"),
         ("Migration of version 1", "{'id': value.id}"),
         ("Headers dropped", "trace"),
     ]
@@ -562,6 +563,17 @@ def test_notes_have_no_error_codes_of_kafka_but_keep_the_names_of_users():
     assert denied.endswith("grant them with an ACL.")
     assert re.fullmatch(r'topic orders: Kafka answered "not leader [a-z ]+"\.', moving)
     assert own == notes[2]
+
+
+@pytest.mark.parametrize("forbidden", [set(), {"MessagingCluster"}])
+async def test_the_page_does_not_open_a_cluster_that_a_colleague_has_mistyped(ask, objects, forbidden):
+    for name, cluster, reason in (("orders", "kafka/demo", "Ready"), ("typo", "shop/demo", "ClusterNotFound")):
+        objects.status = {"conditions": [{"type": "Ready", "reason": reason}]}
+        spec = {"clusterRef": dict(zip(("namespace", "name"), cluster.split("/"), strict=True))}
+        await objects.create({"kind": "Topic", "metadata": {"namespace": "shop", "name": name}, "spec": spec})
+    objects.forbidden = forbidden
+    scope = json.loads((await ask("/api/scope?namespace=shop"))[1])
+    assert (scope["clusters"], scope["missing"]) == (["kafka/demo", "shop/demo"], ["shop/demo"])
 
 
 async def test_the_overview_has_only_what_the_namespace_has_or_uses(ask, objects):

@@ -13,6 +13,7 @@ from aiohttp import web
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, clusters_of, key_of
 from sluice.api.reasons import Reason
+from sluice.browse.places import find_missing_clusters
 from sluice.cli.dashboard.answers import answer_with, read_form
 from sluice.cli.dashboard.forms import PageScope
 from sluice.concurrent_tasks import iterate_cooperatively
@@ -44,19 +45,25 @@ class ObjectRoutes:
         return [web.get("/api/scope", self._list_scopes), web.get("/api/overview", self._summarise)]
 
     async def _list_scopes(self, request: web.Request) -> web.Response:
-        """The namespaces, if the person may list them, and the clusters: first those that the namespace has or uses."""
+        """The namespaces, if the person may list them, and the clusters.
+
+        The page opens the first cluster, so those that the namespace has or uses come first, and missing ones last.
+        """
         namespace = (await read_form(request, PageScope)).namespace if request.query else self._namespace
         kinds = (_CLUSTER, "User", "Topic", "ConsumerGroup")
         (clusters, _), *using = await asyncio.gather(*(self._list(kind, namespace) for kind in kinds))
-        used = {key for bodies, _ in using for body in bodies for key in clusters_of(body)}
+        objects = [body for bodies, _ in using for body in bodies]
+        used, missing = {key for body in objects for key in clusters_of(body)}, find_missing_clusters(clusters, objects)
         keys = sorted(
-            {*used, *map(key_of, clusters)}, key=lambda key: (key.namespace != namespace, key not in used, key)
+            {*used, *map(key_of, clusters)},
+            key=lambda key: (key in missing, key.namespace != namespace, key not in used, key),
         )
         namespaces = None
         with suppress(ForbiddenError):  # the page then has a field to type the name
             namespaces = [body["metadata"]["name"] for body in await self._kube.list("v1", "Namespace")]
         names = [f"{key.namespace}/{key.name}" for key in keys]
-        return answer_with({"namespace": namespace, "namespaces": namespaces, "clusters": names})
+        not_found = [f"{key.namespace}/{key.name}" for key in sorted(missing)]
+        return answer_with({"namespace": namespace, "namespaces": namespaces, "clusters": names, "missing": not_found})
 
     async def _summarise(self, request: web.Request) -> web.Response:
         """The objects of a namespace, the clusters that it has or uses, and their Archives; other clusters by name."""

@@ -98,6 +98,8 @@ def _describe_changes(spec: Json) -> Iterator[tuple[str, str]]:
     target, headers = spec.get("target") or {}, spec.get("headers") or {}
     if cluster := target.get("clusterRef"):
         yield "Target cluster", "/".join(filter(None, (cluster.get("namespace"), cluster["name"])))
+    if spec.get("ordering") == "AcceptReordering":
+        yield "Order", "old values may follow newer ones of the same key in the target"
     for one in target.get("migrations") or ():
         source = f"id {one['fromId']}" if "fromId" in one else f"version {one.get('fromVersion')}"
         yield f"Migration of {source}", one["cel"]

@@ -65,11 +65,14 @@ class TimelineMark:
     start_ms: int | None
     end_ms: int | None
     outside: Literal["before", "after"] | None = None
+    group: str | None = None
+    """The group that a Rewind moves."""
 
     def as_json(self) -> dict[str, Any]:
         """The mark as commands and the dashboard send it."""
         times = {"start": format_edge(self.start_ms), "end": format_edge(self.end_ms)}
-        return {"kind": self.kind, "name": self.name, "detail": self.detail, **times, "outside": self.outside}
+        mark = {"kind": self.kind, "name": self.name, "detail": self.detail, **times, "outside": self.outside}
+        return mark if self.group is None else mark | {"group": self.group}
 
 
 @dataclass(frozen=True)

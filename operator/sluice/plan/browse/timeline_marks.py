@@ -6,7 +6,7 @@ Objects and the ledger's entries are read as JSON, since importing their models 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
@@ -70,7 +70,8 @@ class MarkPlacer:
         """A mark over the (partition, offset before, offset after) ``moves`` of a Rewind."""
         moved = [(self.curves[number], ends) for number, *ends in moves if number in self.curves and ends[0] != ends[1]]
         if times := [_time_if_kept(curve, at) for curve, ends in moved for at in ends if at is not None]:
-            yield self.place("rewind", name, f"{state}, moves group {group} over this range", times)
+            mark = self.place("rewind", name, f"{state}, moves group {group} over this range", times)
+            yield replace(mark, group=group)
 
     def mark_job(self, job: Json) -> Iterator[TimelineMark]:
         """Marks of a ReplayJob of the topic's cluster. A dry run has none."""

@@ -115,6 +115,7 @@ def test_a_dry_run_has_no_mark_and_a_rewind_spans_its_moves() -> None:
         "status": {"phase": "Completed", "rewind": {"positions": moves}},
     }
     assert spans(PLACER.mark_job(job)) == [("rewind", (3, 7))]
+    assert [mark.as_json()["group"] for mark in PLACER.mark_job(job)] == ["billing"]
     job["spec"]["dryRun"] = True
     assert not [*PLACER.mark_job(job)]
 

@@ -24,8 +24,8 @@ export function replayCard(scope, topic, asked, search) {
   const request = { ...scope, topic, ...asked, ...search?.replay, ...form, target: form.target.trim() };
   const steps = planner("", request, Boolean(progress));
   if (hasNoRecords) steps.submitted = false;
-  const amount = progress && pill(progress.complete ? "info" : "warn",
-    `${progress.complete || !progress.matches ? "" : "at least "}${counted(progress.matches, "record")}`);
+  const amount = progress && (progress.complete ? pill("info", counted(progress.matches, "record"))
+    : pill("warn", progress.matches ? `at least ${counted(progress.matches, "record")}` : "none found so far"));
   const topics = search ? (live("topics", scope, 60).data?.topics ?? []) : [];
   const fitting = topics.filter((one) => !one.internal && one.name.includes(form.target)).slice(0, 30);
   return card("Replay", amount, h(".padded.stack.tight",

@@ -22,6 +22,11 @@ export function rewindCard(scope, group, { object, topics, cluster }) {
   const steps = planner("rewind/", { cluster, namespace, group, ...form }), planned = steps.plan.data?.rewind;
   const skipped = planned?.skipped ?? planned?.forward ?? 0;
   const caveat = planned && [
+    planned.moved === 0 && note("warn", "As the group stands now, this Rewind moves nothing.",
+      form.onlyBack && ' To skip records, clear "Only move back", and press Plan again.'),
+    !form.topic && topics.length > 1 && note("warn",
+      `This Rewind is for all of the group's ${count(topics.length)} topics, and not only for that of the timeline.`,
+      ' To move the group in one topic, choose it under "Topics".'),
     note("plain", "The Rewind is planned again when it starts, after the group's consumers have stopped."),
     skipped > 0 && checkbox(`Skip up to ${counted(skipped, "unread record")}`, steps.agreed,
       (agreed) => (steps.agreed = agreed)),

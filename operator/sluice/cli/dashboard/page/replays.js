@@ -56,6 +56,10 @@ const selectionList = ({ selection }) => h("dl.pairs.selected", { "aria-label": 
 const planFields = ({ plan, rewind }) => h("details", h("summary", "All fields of the plan"),
   h("pre", { tabindex: 0 }, JSON.stringify(rewind ?? plan, (_, value) => value ?? undefined, 2)));
 
+/** Where there is little room, the topic's name is cut, and the partition's number stays. */
+const partitionName = ({ topic, partition }) =>
+  h(".partition", { title: `${topic}-${partition}` }, h("span", topic), `-${partition}`);
+
 export function planTable({ plan, rewind }, hasLittleRoom = isNarrow()) {
   const number = (title, value, narrow = "minmax(0, 1fr)") =>
     ({ title, width: "minmax(80px, 1fr)", narrow, number: true, cell: (row) => count(value(row)) });
@@ -63,7 +67,7 @@ export function planTable({ plan, rewind }, hasLittleRoom = isNarrow()) {
   const span = (from, to) => (from == null ? null : BigInt(to) - BigInt(from));
   return rows.length > 0 && table("Partitions", [
     rows[0].topic ? { title: "Partition", width: "minmax(120px, 2fr)", narrow: "minmax(0, 1.3fr)",
-      cell: (row) => `${row.topic}-${row.partition}` } : number("Partition", (row) => row.partition, "62px"),
+      cell: partitionName } : number("Partition", (row) => row.partition, "62px"),
     number(hasLittleRoom ? "From" : "From offset", (row) => row.start ?? row.from),
     number(hasLittleRoom ? "To" : "To offset", (row) => row.end ?? row.to),
     number("Offsets", (row) => span(row.start ?? row.from, row.end ?? row.to), null),

@@ -22,7 +22,8 @@ const instant = (text) => (/^\d{4}-\d\d-\d\d($|T.*(Z|[+-]\d\d:\d\d)$)/.test(text
 
 /**
  * `choice` is { from, to, matches, choose, clear }: the selection as text, the times of its matches, and how to change
- * it. With a `group`, one time is chosen, and other groups aren't drawn. `subject` stands behind the card's title.
+ * it. With a `group`, one time is chosen, and other groups and their Rewinds aren't drawn. `subject` stands behind the
+ * card's title.
  */
 export function timelineCard(place, choice, subject) {
   const { start, end, last } = route.query, { from, to } = choice;
@@ -117,7 +118,8 @@ function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom, cho
   const top = [1, 1.2, 1.6, 2, 2.4, 3, 4, 5, 6, 8, 10].map((step) => step * unit).find((n) => n >= most && n % 2 === 0);
   const said = at != null && (isDragging ? selected.map(clock).join(" to ")
     : `${clock(edge(at))} · ${counted(buckets[at].offsets, "offset")}${matchesIn(at)}`);
-  const isDrawn = (mark) => !choice.group || mark.kind !== "group" || mark.name === choice.group;
+  const isDrawn = (mark) =>
+    !choice.group || (mark.kind === "group" ? mark.name : (mark.group ?? choice.group)) === choice.group;
   return h(".timeline",
     h(".plot", {
       tabindex: 0, role: "slider", "aria-label": choice.group ? "Time to rewind to" : "Range of time",
@@ -170,10 +172,13 @@ function lanes(kind, marks, x, state) {
     const left = place(mark, mark.start), right = place(mark, mark.end);
     const label = { before: `← ${mark.name}`, after: `${mark.name} →` }[mark.outside] ?? mark.name;
     const needs = Math.min(label.length + 3, 42) * perLetter;
-    const side = right - left > needs ? "inside" : right + needs > 100 ? "flipped" : null;
+    // A name that fits nowhere is cut to the widest of the three places.
+    const rooms = { inside: right - left, beside: 100 - right, flipped: left }, sides = Object.keys(rooms);
+    const side = sides.find((one) => rooms[one] > needs) ?? sides.reduce((a, b) => (rooms[b] > rooms[a] ? b : a));
+    const cut = side !== "inside" && rooms[side] <= needs && `max-width: calc(${rooms[side]}cqw - 9px)`;
     let row = rows.find((row) => row.end <= left - (side === "flipped" ? needs : 0));
     if (!row && rows.length < (kind === "snapshot" ? 1 : 3)) rows.push((row = { marks: [] }));
-    if (row) row.end = right + (side ? 0 : needs);
+    if (row) row.end = right + (side === "beside" ? needs : 0);
     const when = mark.outside ? `${mark.outside} this part` : [mark.start, mark.end].map(clock).join(" to ");
     const text = `${mark.name}: ${mark.detail} (${mark.start && mark.start === mark.end ? clock(mark.start) : when})`;
     const [enter, leave] = [text, null].map((said) => changing(() => (state.mark = said)));
@@ -181,7 +186,7 @@ function lanes(kind, marks, x, state) {
       tabindex: kind === "snapshot" && !row ? -1 : 0, role: "img", class: [side, mark.outside && "outside"],
       style: `left: ${left}%; width: ${right - left}%`, "aria-label": text,
       onpointerenter: enter, onfocus: enter, onpointerleave: leave, onblur: leave,
-    }, row && h("span", label)));
+    }, row && h("span", { style: cut }, label)));
   }
   return rows.map((row, index) => h(".lane", { key: kind + index }, !index && h("span.name", title), row.marks));
 }
