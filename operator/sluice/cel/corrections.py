@@ -19,6 +19,7 @@ from sluice.schema.value_types import STRING, Types, ValueType, round_to_float
 _NUMBER: Final = re.compile(r"-?(0|[1-9][0-9]{0,17})(\.[0-9]+)?")
 _TIME_OF_DAY: Final = re.compile(r"([0-9]{1,2}):([0-9]{2})(?::([0-9]{2}(?:\.[0-9]+)?))?")
 _DURATION: Final = re.compile(r"-?([0-9.]+(h|ms|m|s|us|ns))+")
+_BASE64_SIGNS: Final = re.compile("[=+/]")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _SECONDS_IN_UNITS: Final = (86_400, 1, 1e-3, 1e-6, 1e-9)
 _LIKELY_SECONDS: Final = range(631_152_000, 4_102_444_800)
@@ -175,10 +176,20 @@ def correct_time(call: TypedPart, text: str) -> TextEdit | None:
 
 def _convert_bytes(text: str) -> str:
     """Commands show bytes in Base64. Since many words are valid Base64, only a text with its signs counts as that."""
-    if re.search("[=+/]", text):
-        with suppress(ValueError):
-            return "b'" + "".join(f"\\x{byte:02x}" for byte in b64decode(text, validate=True)) + "'"
-    return f"b{quote(text)}"
+    return (_BASE64_SIGNS.search(text) and _decode_base64(text)) or f"b{quote(text)}"
+
+
+def describe_base64(constant: object) -> str | None:
+    """The other meaning of a constant that `_convert_bytes` takes for a word."""
+    if isinstance(constant, str) and not _BASE64_SIGNS.search(constant) and (decoded := _decode_base64(constant)):
+        return f"if that is Base64, in which commands show bytes, it stands for {decoded}"
+    return None
+
+
+def _decode_base64(text: str) -> str | None:
+    with suppress(ValueError):
+        return "b'" + "".join(f"\\x{byte:02x}" for byte in b64decode(text, validate=True)) + "'" if text else None
+    return None
 
 
 def correct_call(call: TypedPart, arguments: Sequence[TypedPart]) -> TextEdit | None:

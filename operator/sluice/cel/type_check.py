@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from sluice.cel import corrections
 from sluice.cel import type_rules as rules
 from sluice.cel.corrections import TextEdit, TypedPart
+from sluice.cel.misleading_results import find_doubts
 from sluice.cel.operations import FUNCTIONS, CelOptional
 from sluice.cel.syntax import Syntax
 from sluice.schema.value_types import ANY, BOOL, INT, NULL, Types, ValueType, is_unknown, make_list_type, unite
@@ -81,6 +82,7 @@ class _TypeChecker:
     def __init__(self, text: str, tree: Syntax) -> None:
         self.findings: list[TypeFinding] = []
         self._text = text
+        self._visited: dict[int, TypedPart] = {}
         self._uses = Counter(self._get_text(one) for one in tree.walk() if one.kind in ("lookup", "variable"))
         # Whoever asks for a part's type expects several, and may have a branch for each.
         calls = (one for one in tree.walk() if one.kind == "call" and one.name == "type")
@@ -113,7 +115,11 @@ class _TypeChecker:
             "macro": self._visit_macro,
         }
         types = visitors.get(node.kind, self._visit_collection)(node, scope, need)
-        return self._make_part(node, types if types and self._get_text(node) not in self._probed else ANY)
+        part = self._make_part(node, types if types and self._get_text(node) not in self._probed else ANY)
+        self._visited[id(node)] = part
+        for message, edit in find_doubts(node, lambda one: self._visited.get(id(one)) or self._make_part(one)):
+            self._doubt(node, message, edit)
+        return part
 
     def _visit_all(self, nodes: Sequence[Syntax], scope: _Scope, need: _Need) -> list[TypedPart]:
         """Visit the operands of an operation that fails if one of them does."""
@@ -332,5 +338,7 @@ def _describe_operands(*operands: TypedPart) -> str:
     described = [f"{one.text} is {rules.describe_types(one.types)}" for one in varying]
     constants = (one for one in operands if one.syntax.kind == "constant" and not one.kinds & kinds)
     described += (f"{one.text} is {rules.describe_kinds(one.types)}" for one in constants)
+    if bytes in kinds:
+        described += filter(None, (corrections.describe_base64(one.syntax.value) for one in operands))
     counts_time = {frozenset(one.kinds - {float}) for one in varying} == {frozenset({int}), frozenset({datetime})}
     return ", and ".join(described) + _TIME_AS_NUMBER * counts_time

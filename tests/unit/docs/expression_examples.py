@@ -169,6 +169,11 @@ EXAMPLES = {
         *(Selects(PAYMENT, whole == 19, CENTS, within=f"… == {whole}") for whole in (19, 20)),
         *(Migrates(PAYMENT, FAILS, CENTS, target, AS_TOTAL) for target in (TOTAL, EXACT_TOTAL, JSON)),
     ],
+    "value.cents / 100 > 19.5": [Selects(PAYMENT, False, CENTS), Selects({**PAYMENT, "cents": 2000}, True, CENTS)],
+    "int(value.total * 100)": [Migrates({"id": 7, "total": Decimal("19.99")}, 1998, EXACT_TOTAL)],
+    "int(value.total * 100 + (value.total < 0.0 ? -0.5 : 0.5))": [
+        Migrates({"id": 7, "total": Decimal(cents) / 100}, cents, EXACT_TOTAL) for cents in (1999, -1999)
+    ],
     "int(value.cents / 100)": [Migrates(PAYMENT, {"id": 7, "total": 19.0}, CENTS, TOTAL, AS_TOTAL)],
     "{'status': {'NEW': 'OPEN', 'PAID': 'SETTLED'}[value.status]}": [
         Migrates({"status": "PAID"}, {"status": "SETTLED"}, STATUS, with_status("UNSPECIFIED", "OPEN", "SETTLED")),

@@ -253,10 +253,15 @@ def sample_table(found: ReplayEstimate) -> Table:
         sizes = [
             "none" if size is None else format_count(size, "byte") for size in (shown.key_bytes, shown.value_bytes)
         ]
-        contents = [shown.key or sizes[0], shown.value or sizes[1]] if full else sizes
+        contents = list(map(_show_content, (shown.key, shown.value), sizes)) if full else sizes
         cells = (f"{shown.topic}/{shown.partition}/{shown.offset}", time, *contents, ", ".join(shown.headers))
-        table.add_row(*map(Text, cells))
+        table.add_row(*(Text(escape_controls(cell)) for cell in cells))
     return table
+
+
+def _show_content(text: str | None, size: str) -> str:
+    """A sample's key or value if it is text, and otherwise its size."""
+    return text if text and not re.search(r"[\x00-\x08\ufffd]", text) else size
 
 
 def rewind_lines(group: str, found: RewindStatus) -> Iterator[str]:

@@ -54,13 +54,18 @@ def _has_choice(union: AvroType) -> bool:
     return sum(branch.kind != "null" for branch in union.parts) > 1
 
 
+def _may_name_branch(union: AvroType) -> bool:
+    """A single record or map beside null is shown without its name, and may have a key of that name."""
+    return _has_choice(union) or all(branch.kind not in ("record", "map") for branch in union.parts)
+
+
 class _JsonAvroEncoder(AvroEncoder):
     """Takes strings for the types that JSON lacks, and ``{"bytes": …}`` for a union's branch, as Avro's JSON has it."""
 
     def encode(self, of: AvroType, value: Any, where: str, is_default: bool = False, depth: int = 0) -> bytes:
         if is_default:
             return super().encode(of, value, where, is_default, depth)
-        if of.kind == "union" and isinstance(value, dict) and len(value) == 1 and _has_choice(of):
+        if of.kind == "union" and isinstance(value, dict) and len(value) == 1 and _may_name_branch(of):
             for index, branch in enumerate(of.parts):
                 if branch.name in value:
                     with suppress(MisfitError):  # it may still be a record or a map with this key

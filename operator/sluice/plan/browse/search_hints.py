@@ -46,7 +46,8 @@ def describe_sample(selection: SearchSelection, sample: Sequence[DecodedRecord])
     for header in selection.headers:
         yield _describe_header(header, selection, sample, among)
     if selection.text or selection.where:
-        value = next((record.value for record in reversed(sample) if record.value.raw is not None), None)
+        values = (record.value for record in reversed(sample) if record.value.raw is not None)
+        value = min(values, key=lambda one: one.note is not None, default=None)  # one that fits the schema, if any
         yield f"a value looks like {_cut(format_part(value))}" if value else f"there are only tombstones {among}"
         if looks_like_hex(selection.text or "") and not selection.hex:
             yield f"--text {selection.text} was compared as text: add --hex for these bytes"
@@ -80,6 +81,8 @@ def _suggest(subject: str, words: Sequence[str], parts: Sequence[DecodedPart]) -
         if word == "null":
             missing = "key == null" if subject == "--key" else f"null in headersHex[?{subject!r}].orValue([])"
             return f'. To find those that are null, use --where "{missing}"'
+        if any(part.form is DataForm.TEXT and word == f'"{part.data}"' for part in parts):
+            return ". The quotes that are shown aren't part of the text: leave them out"
         for part in parts:
             if part.form is DataForm.TEXT and _simplify(part.data) == _simplify(word):
                 return f". Did you mean {_cut(format_key(part))}?"

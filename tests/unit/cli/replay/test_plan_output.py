@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from sluice.api.objects import ReplayJob, parse, ready_condition
-from sluice.api.replay_estimate import ReplayEstimate
+from sluice.api.replay_estimate import ReplayEstimate, SampleRecord
 from sluice.cli import status
 from sluice.cli.replay import plan_output
 from sluice.cli.status import format_objects
@@ -190,3 +190,9 @@ def test_objects_are_printed_for_programs_as_kubectl_does(
     assert status.run_status("n", False, None, "yaml") == 1, "it isn't ready"
     shown = yaml.safe_load(capsys.readouterr().out)
     assert shown == {"apiVersion": "v1", "kind": "List", "items": [{"kind": "Topic", "metadata": {"name": "orders"}}]}
+
+
+def test_a_sample_shows_binary_contents_by_their_size_and_lets_no_control_character_reach_the_terminal():
+    sample = {"topic": "a", "partition": 0, "offset": 0, "key": "k\x1b[2J", "value": "\x02\ufffd", "valueBytes": 2}
+    table = plan_output.sample_table(ReplayEstimate.model_construct(samples=[SampleRecord.model_validate(sample)]))
+    assert [str(cell) for column in table.columns[2:4] for cell in column.cells] == ["k\\u001b[2J", "2 bytes"]

@@ -36,6 +36,7 @@ def make_sample(key, headers=APP):
         ({"keys": ["0xff"]}, b"\xff", "add --hex for these bytes"),
         ({"keys": ["0xff"], "hex": True}, b"\xfe", "keys look like 0xfe"),
         ({"keys": ["Order-1"]}, b'"order-1"', 'Did you mean "\\"order-1\\""?'),
+        ({"keys": ['"order 1"']}, b"order 1", "aren't part of the text: leave them out"),
         ({"keys": ["null"]}, b"a", 'use --where "key == null"'),
         (
             {"key_regex": "a"},
@@ -89,3 +90,9 @@ def test_a_key_with_a_schema_is_searched_in_each_version_that_it_fits():
 def test_hex_without_valid_bytes_is_refused(keys, refusal):
     with pytest.raises(ValueError, match=refusal):
         SearchSelection(keys, hex=True).check()
+
+
+def test_the_example_of_a_value_is_one_that_the_schema_can_read():
+    decoder = RecordDecoder(RecordSchemas(Schema("Avro", '"string"')))
+    sample = [decoder.decode(RawRecord(0, 0, 0, None, value, ())) for value in (b"\x02a", b"\xff")]
+    assert list(describe_sample(SearchSelection(where="value == 'b'"), sample)) == ['a value looks like "a"']

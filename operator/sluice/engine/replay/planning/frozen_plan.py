@@ -23,7 +23,7 @@ from sluice.engine.replay.planning.restored_topics import (
     check_earlier_copies,
     refuse_former_offsets,
 )
-from sluice.engine.replay.planning.schemas import schemas_of, shares_registry
+from sluice.engine.replay.planning.schemas import schemas_of, shares_registry, warn_of_other_schema
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
@@ -125,9 +125,10 @@ async def _observe_sources(
         schemas = await schemas_of(context, part, everywhere=everywhere)
         boundary = boundary_of(context, part, everywhere=everywhere, unknown=archived.regions if archived else None)
         observation = replace(observation, declared=find_declared_delivery(context, part))
+        of_expressions = await warn_of_expressions(context, part, schemas, names_topic=len(parts) > 1)
         return replace(
             observation,
-            notes=(*observation.notes, *await warn_of_expressions(context, part, schemas, names_topic=len(parts) > 1)),
+            notes=(*observation.notes, *of_expressions, *await warn_of_other_schema(context, part)),
             target_keep_ms=keep_ms,
             schemas=schemas,
             boundary=boundary,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import islice, product
 from typing import Final
@@ -22,7 +23,7 @@ from sluice.engine.runtime.bulk import cluster_key_of
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_topics_with_field, read_cluster
-from sluice.plan.replay.planning.conversion import map_versions, restore_mappings
+from sluice.plan.replay.planning.conversion import map_versions, restore_mappings, warn_of_unconverted_values
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import reads_source_values, reads_target_values
@@ -84,6 +85,28 @@ async def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> S
             found |= {(key, text): new.id for text, new in zip(texts, same, strict=True) if new is not None}
     mappings = map_versions(spec, read_by, target, found, shared_registry=shared)
     return Schemas(validate_with, read_by, target, mappings=mappings)
+
+
+async def warn_of_other_schema(context: Context, job: ReplayJob) -> list[str]:
+    """The warning for a Copy of one topic that leaves values as they are, by both Topics' own definitions.
+
+    Such a replay needs no schema, so no registry is asked.
+    """
+    spec = job.spec
+    if spec.mode is not Mode.COPY or spec.target.schema_ is not None:
+        return []
+    source = _find_declared_text(context, job, spec.cluster_ref, spec.source.topic)
+    target = source and _find_declared_text(context, job, destination_cluster(spec), spec.target.topic)
+    return await asyncio.to_thread(warn_of_unconverted_values, spec, source, target) if source and target else []
+
+
+def _find_declared_text(context: Context, job: ReplayJob, reference: ClusterReference, topic: str) -> SchemaText | None:
+    cluster = context.clusters.resolve(reference, job.namespace)
+    for body in find_topics_with_field(context, cluster, [topic], "schema", everywhere=False)[topic][:1]:
+        with suppress(ValidationError):  # the Topic's own status reports that
+            declared = TopicSchema.model_validate(body["spec"]["schema"])
+            return None if declared.definition is None else Schema.of(declared).text
+    return None
 
 
 def _require_accepted(topic: _TopicWithSchema) -> None:

@@ -275,6 +275,22 @@ def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
     return min(differences, key=lambda one: list(ChangeVerdict).index(one.verdict), default=None)
 
 
+def warn_of_unconverted_values(spec: ReplayJobSpec, source: SchemaText, target: SchemaText) -> list[str]:
+    """A warning if values are copied unchanged to a topic whose schema misreads them. This compiles both schemas.
+
+    JSON has its names in each value, so another JSON Schema may reject it, but can't misread it.
+    """
+    if source == target or source.format == target.format == SchemaFormat.JSON_SCHEMA:
+        return []
+    if (found := _compare(target, source)) is None or found.verdict is not ChangeVerdict.BREAKING:
+        return []
+    return [
+        f"values of {_name_topic(spec, target=False)} are copied unchanged, but don't fit the schema of"
+        f" {_name_topic(spec, target=True)} ({describe_difference(found)}), so its consumers may misread them: to"
+        " convert them, set spec.target.schema to Migrate (--schema Migrate). Keep removes this warning"
+    ]
+
+
 def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str]:
     """Warnings about ids that stay although the registry may be another, and about versions that don't fit."""
     schemas = observed.schemas

@@ -1,0 +1,80 @@
+"""Parts of an expression that have the right types, but give other results than people expect for ordinary values."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from sluice.cel.corrections import TextEdit, TypedPart
+from sluice.cel.syntax import Syntax
+
+_ARITHMETIC: Final = ("+", "-", "*", "/")
+_ORDERS: Final = ("<", "<=", ">", ">=")
+_TIME_WITH_ZONE: Final = re.compile(
+    r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]+)?(Z|[+-][0-9:]{5})"
+)
+_INEXACT: Final = "doubles aren't exact, so 19.99 * 100 is just below 1999"
+
+PartOf = Callable[[Syntax], TypedPart]
+"""Gives the text and the types of a part of the expression."""
+Doubt = tuple[str, TextEdit | None]
+"""The rest of a sentence that begins with the part's text, and a correction."""
+
+
+def find_doubts(node: Syntax, part_of: PartOf) -> Iterator[Doubt]:
+    """The reasons why this part itself, apart from those within it, may mislead."""
+    if node.kind == "call" and node.name in ("int", "uint") and len(node.parts) == 1:
+        (number,) = node.parts
+        if number[:2] == ("operator", "*") and not _list_operand_kinds(number, part_of).isdisjoint({float, object}):
+            text = part_of(number).text
+            yield f"cuts off the fraction, and can be 1 too low: {_INEXACT}", part_of(number).replace(_add_half(text))
+    elif node.kind == "operator" and node.name in ("==", "!=", *_ORDERS):
+        left, right = map(part_of, node.parts)
+        for one, other in ((left, right), (right, left)):
+            yield from _find_in_comparison(part_of(node), one, other, part_of)
+
+
+def _find_in_comparison(whole: TypedPart, one: TypedPart, other: TypedPart, part_of: PartOf) -> Iterator[Doubt]:
+    sign, node = whole.syntax.name, one.syntax
+    if node.kind == "operator" and node.name in _ARITHMETIC:
+        kinds, other_kinds = _list_operand_kinds(node, part_of), _list_operand_kinds(other.syntax, part_of)
+        if node.name != "/" and sign not in _ORDERS and float in kinds:
+            edit = one.replace(f"int({_add_half(one.text)})") if other_kinds == {int} else None
+            yield f"can miss equal amounts: {_INEXACT}", edit
+        elif node.name == "/" and _is_whole(node, part_of) and float in other_kinds:
+            divisor = part_of(node.parts[1])
+            edit = divisor.replace(f"{divisor.text}.0") if divisor.text.isdigit() else divisor.wrap("double")
+            yield "divides whole numbers, which drops the fraction: 1999 / 100 is 19", edit
+    elif sign in _ORDERS and node.kind == "lookup" and one.kinds <= {str, object} and _is_time_as_text(other.syntax):
+        first, second = (part_of(part).text for part in whole.syntax.parts)
+        edit = whole.replace(f"timestamp({first}) {sign} timestamp({second})", is_comparison=True)
+        yield "compares text, which is wrong for times in another zone or with other digits", edit
+
+
+def _is_time_as_text(node: Syntax) -> bool:
+    return node.kind == "constant" and isinstance(node.value, str) and bool(_TIME_WITH_ZONE.fullmatch(node.value))
+
+
+def _add_half(number: str) -> str:
+    """The number that ``int()`` turns into the nearest whole one. CEL has no function that rounds."""
+    return f"{number} + ({number} < 0.0 ? -0.5 : 0.5)"
+
+
+def _list_operands(node: Syntax) -> list[Syntax]:
+    if (node.kind == "operator" and node.name in _ARITHMETIC) or node[:2] == ("call", "-"):
+        return [operand for part in node.parts for operand in _list_operands(part)]
+    return [node]
+
+
+def _list_operand_kinds(node: Syntax, part_of: PartOf) -> set[type]:
+    """The kinds of the values that go into arithmetic. A constant such as 100.0 counts as a whole number."""
+    kinds: set[type] = set()
+    for operand in _list_operands(node):
+        is_whole = operand.kind == "constant" and isinstance(operand.value, float) and operand.value.is_integer()
+        kinds |= {int} if is_whole else part_of(operand).kinds
+    return kinds
+
+
+def _is_whole(node: Syntax, part_of: PartOf) -> bool:
+    return all(part_of(operand).kinds == {int} for operand in _list_operands(node))
