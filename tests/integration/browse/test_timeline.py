@@ -21,6 +21,8 @@ from sluice.browse.session import BrowseError, KafkaSession
 from sluice.browse.timeline import read_timeline
 from sluice.cli.main import app
 from sluice.journal import group_snapshots, ledger
+from sluice.journal.audit import AuditLog
+from sluice.journal.audit_entries import AuditFact, AuditRecord
 from sluice.journal.rewind_ledger import RewindEntry, RewindLedger, RewindState
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
@@ -173,6 +175,8 @@ async def test_groups_snapshots_and_replays_without_objects_are_marked(
     await admin.alter_group_offsets(topic, {place: 20 * 60})
     snapshot = Snapshot(f"{topic}-20260101t000000z", topic, at, ids, {place: 10 * 60})
     await group_snapshots.SnapshotTopic(admin, lambda: None).write([(topic, snapshot)], [])
+    # With an empty audit log beside such a ledger, the next test's replay on this broker would report lost entries.
+    await AuditLog(admin, lambda: None).write([AuditRecord(AuditFact.STARTED, at, f"{topic}/copy", "uid-1", "", "h")])
     book, part = ledger.Ledger(admin, lambda: None), {"partition": 0, "start": 120, "end": 300, "shard": 0}
     plan = {"hash": "h", "plannedAt": at, "sourceTopicId": ids[topic], "targetTopicId": "t", "offsets": 180}
     for state in (ledger.LedgerState.COMPLETED, ledger.LedgerState.PLANNED):
