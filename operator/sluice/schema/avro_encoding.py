@@ -80,11 +80,11 @@ class AvroEncoder:
                 found += 1
                 encoded.append(self.encode(one.type, value[one.name], one.where, is_default, depth))
             elif one.default is NO_DEFAULT:
-                raise _no_match(one.where, "the field is missing, and has no default")
+                raise make_no_match(one.where, "the field is missing, and has no default")
             else:
                 encoded.append(self.encode(one.type, one.default, one.where, True, depth))
         if found < len(value) and not is_default:
-            raise _no_match(where or of.where, f"it has a field that {of.name} lacks")
+            raise make_no_match(where or of.where, f"it has a field that {of.name} lacks")
         return b"".join(encoded)
 
     def _encode_union(self, of: AvroType, value: Any, where: str, is_default: bool, depth: int) -> bytes:
@@ -103,7 +103,7 @@ class AvroEncoder:
                 except _NoMatchError as error:
                     errors.append(error)
         if not fitting:
-            raise errors[0] if len(errors) == 1 else _no_match(where, f"it fits no branch of {of}")
+            raise errors[0] if len(errors) == 1 else make_no_match(where, f"it fits no branch of {of}")
         least, _, encoded = min(fitting, key=lambda fit: fit[0])
         names = [branch.name for loss, branch, _ in fitting if loss == least and branch.is_named]
         if len(names) > 1 and not is_default:  # decoded values don't say which branch they were
@@ -128,7 +128,8 @@ def _rate_loss(branch: AvroType, value: Any) -> int:
     return int(branch.kind in _BITS and isinstance(value, int | float if branch.logical else float))
 
 
-def _no_match(where: str, reason: str) -> _NoMatchError:
+def make_no_match(where: str, reason: str) -> _NoMatchError:
+    """The error of a value that isn't of a type, after which a union tries its other branches."""
     return _NoMatchError(f"it doesn't match the schema at {where or 'its top'}: {reason}")
 
 
@@ -152,15 +153,15 @@ def _strip(of: AvroType, value: Any, where: str) -> Any:
                 return count
         except ValueError as error:
             is_rounded = isinstance(value, ExactValue)
-            raise _no_match(where, f"{error}; {ROUNDING_ADVICE}" if is_rounded else str(error)) from None
+            raise make_no_match(where, f"{error}; {ROUNDING_ADVICE}" if is_rounded else str(error)) from None
     if type(value) in PLAIN_TYPES:
         value = _apply_tag(of, value, where)
     if isinstance(value, ExactValue):
         if value.nanos is not None or of.logical != "decimal":
-            raise _no_match(where, f"{of.logical or of} can't hold it exactly; {ROUNDING_ADVICE}")
+            raise make_no_match(where, f"{of.logical or of} can't hold it exactly; {ROUNDING_ADVICE}")
         value = value.text
     if of.kind in FLOATS and type(value) is int and FLOATS[of.kind].unpack(FLOATS[of.kind].pack(value))[0] != value:
-        raise _no_match(where, f"{of} can't hold it exactly; {ROUNDING_ADVICE}")
+        raise make_no_match(where, f"{of} can't hold it exactly; {ROUNDING_ADVICE}")
     if of.logical == "decimal" and not isinstance(value, bytes):
         return _strip_decimal(of, value, where)
     if of.logical == "uuid" and of.kind == "fixed" and isinstance(value, str) and _UUID.fullmatch(value):
@@ -171,7 +172,7 @@ def _strip(of: AvroType, value: Any, where: str) -> Any:
 def _apply_tag(of: AvroType, value: Any, where: str) -> Any:
     """The plain value. That of an enum is its name, wherever ``of`` takes names."""
     if isinstance(value, TruncatedQuotient) and (of.kind in FLOATS or of.logical == "decimal"):
-        raise _no_match(where, DIVISION_ADVICE)
+        raise make_no_match(where, DIVISION_ADVICE)
     if isinstance(value, EnumValue) and of.kind in ("enum", "string"):
         return value.name if of.kind == "string" else find_name(value, of.name, of.symbols)
     return untag(value)
@@ -181,13 +182,13 @@ def _strip_decimal(of: AvroType, value: Any, where: str) -> bytes:
     if isinstance(value, float) and abs(value) < float("inf"):
         unscaled = Fraction(digits := f"{value:.{SURE_DIGITS}g}") * 10**of.scale
         if abs(unscaled) >= 10**SURE_DIGITS and float(digits) != value:
-            raise _no_match(where, f"a double has only {SURE_DIGITS} sure digits; give the decimal as a string")
+            raise make_no_match(where, f"a double has only {SURE_DIGITS} sure digits; give the decimal as a string")
     elif type(value) is int or (isinstance(value, str) and _DECIMAL.fullmatch(value)):
         unscaled = Fraction(value) * 10**of.scale
     else:
-        raise _no_match(where, "it isn't a decimal number")
+        raise make_no_match(where, "it isn't a decimal number")
     if unscaled.denominator != 1 or abs(unscaled) >= 10**of.precision or of.size > _MOST_FIXED_BYTES:
-        raise _no_match(where, f"it has more digits than precision {of.precision} and scale {of.scale} allow")
+        raise make_no_match(where, f"it has more digits than precision {of.precision} and scale {of.scale} allow")
     return encode_unscaled(unscaled.numerator, of.size)
 
 
@@ -213,4 +214,4 @@ def _encode_scalar(of: AvroType, value: Any, where: str) -> bytes:
         case "bytes" | "fixed", bytes() if of.kind == "bytes" or len(value) == of.size:
             if not of.precision or (value and abs(int.from_bytes(value, signed=True)) < 10**of.precision):
                 return value if of.kind == "fixed" or of.is_bare else _with_length(value)
-    raise _no_match(where, f"it isn't a value of {of}" + (f" ({of.logical})" if of.logical else ""))
+    raise make_no_match(where, f"it isn't a value of {of}" + (f" ({of.logical})" if of.logical else ""))

@@ -20,6 +20,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec, ReplayPhase
 from sluice.cli.kubectl_flags import fail, is_interactive
 from sluice.cli.kubernetes import get_resource
+from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import (
     describe_after_phase,
     describe_ready,
@@ -125,7 +126,7 @@ async def may_create(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -
     if not has_warned:
         # Repeats come with their question, and `print_other_targets` needs no plan.
         elsewhere = {*(find_repeats(job.status.plan) if job.status.plan else ()), *warn_of_other_targets(job.spec)}
-        print_warnings(warning for warning in list_plan_warnings(job) if warning not in elsewhere)
+        print_warnings(add_flag_names(warning) for warning in list_plan_warnings(job) if warning not in elsewhere)
     return _confirm_dead_letters(job, body) if is_redrive else _confirm_repeats(job, body)
 
 
@@ -146,7 +147,7 @@ async def warn_if_blocked(kube: Kube, body: Mapping[str, Any]) -> None:
     if job is not None and (missing := _describe_missing(job)) is not None:
         print_warnings([f"{name} can't begin yet: {missing}"])
     elif job is not None and job.status.phase is ReplayPhase.REFUSED:
-        print_warnings([f"{name} is refused: {describe_after_phase(job)}"])
+        print_warnings([f"{name} is refused: {add_flag_names(describe_after_phase(job))}"])
 
 
 def _describe_missing(job: ReplayJob) -> str | None:

@@ -11,10 +11,11 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
 
+from sluice.plan.browse.record_slips import describe_wrong_unit
 from sluice.plan.browse.value_notation import NamedBranch, export_value
 from sluice.schema.avro import AvroSchema
 from sluice.schema.avro_decoding import EPOCH, make_decoder
-from sluice.schema.avro_encoding import AvroEncoder, encode_number
+from sluice.schema.avro_encoding import AvroEncoder, encode_number, make_no_match
 from sluice.schema.avro_types import AvroType
 from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
 
@@ -27,10 +28,10 @@ def decode_avro(schema: AvroSchema, payload: bytes) -> Any:
     return _make_decoder(schema)(converted, 0, len(converted))
 
 
-def encode_avro(schema: AvroSchema, data: Any) -> bytes:
-    """The payload of parsed JSON. Raises MisfitError."""
+def encode_avro(schema: AvroSchema, data: Any, *, refuse_slips: bool = False) -> bytes:
+    """The payload of parsed JSON. Raises MisfitError; with ``refuse_slips`` also for a time in a coarser unit."""
     try:
-        return schema.encode(data, _JsonAvroEncoder)
+        return schema.encode(data, _SlipRefusingEncoder if refuse_slips else _JsonAvroEncoder)
     except MisfitError as error:
         raise MisfitError(str(error).removesuffix(f"; {ROUNDING_ADVICE}")) from None
 
@@ -99,6 +100,20 @@ class _JsonAvroEncoder(AvroEncoder):
             both = f"at {where or 'its top'} it fits both {names[0]} and {names[1]}"
             raise MisfitError(f'{both}; choose as in {{"{names[0]}": …}}')
         return fitting[0][1]
+
+
+class _SlipRefusingEncoder(_JsonAvroEncoder):
+    """Refuses seconds in a field of milliseconds, and the like.
+
+    Only logical types are checked: they are shown as text, so such a number is never one that was shown. The times of
+    Debezium are shown as numbers.
+    """
+
+    def encode(self, of: AvroType, value: Any, where: str, is_default: bool = False, depth: int = 0) -> bytes:
+        is_time = "timestamp" in of.logical and not is_default and isinstance(value, int | float)
+        if is_time and (slip := describe_wrong_unit(value, of.logical, of.per_second)):
+            raise make_no_match(where, slip)
+        return super().encode(of, value, where, is_default, depth)
 
 
 def _parse_string(of: AvroType, text: str) -> Any:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, cast
 
 from sluice.api.choices import SchemaFormat
+from sluice.plan.browse.enum_notation import renumber_enums
 from sluice.plan.browse.value_notation import format_json
 from sluice.schema.compiled import MisfitError
 from sluice.schema.framing import Frame
@@ -15,10 +17,13 @@ from sluice.schema.texts import SchemaVersion
 from sluice.schema.versions import VersionFinder
 
 
-def encode_by_schema(text: str, finder: VersionFinder) -> bytes:
-    """The bytes of JSON in the schema's current version, with its id in front if it is framed. Raises MisfitError."""
+def encode_by_schema(text: str, finder: VersionFinder, enums: Mapping[str, str] | None = None) -> bytes:
+    """The bytes of JSON in the schema's current version, with its id in front if it is framed. Raises MisfitError.
+
+    ``enums``: what the numbers of Protobuf's enums stood for where the JSON was shown, as ``valueTypes`` has it.
+    """
     version = finder.current
-    payload = _encode_payload(text, finder, version)
+    payload = _encode_payload(text, finder, version, enums, refuse_slips=True)
     if not finder.framed:
         return payload
     if version.id is None:
@@ -44,17 +49,25 @@ def list_encodings(text: str, finder: VersionFinder, *, with_bare: bool) -> list
     return list(dict.fromkeys(found))
 
 
-def _encode_payload(text: str, finder: VersionFinder, version: SchemaVersion) -> bytes:
+def _encode_payload(
+    text: str,
+    finder: VersionFinder,
+    version: SchemaVersion,
+    enums: Mapping[str, str] | None = None,
+    *,
+    refuse_slips: bool = False,
+) -> bytes:
     compiled, payload = cast(Any, finder.compile(version)), text.encode()
     if version.text.format == SchemaFormat.AVRO:
         from sluice.plan.browse.avro_notation import encode_avro
 
-        payload = encode_avro(compiled, parse_exactly(payload))
+        payload = encode_avro(compiled, parse_exactly(payload), refuse_slips=refuse_slips)
     elif version.text.format == SchemaFormat.PROTOBUF:
         from sluice.plan.browse.protobuf_notation import encode_protobuf
 
         parse_exactly(payload)  # which refuses more than json does, such as a key that an object has twice
-        payload = encode_protobuf(compiled.message, json.loads(text))
+        data = json.loads(text)
+        payload = encode_protobuf(compiled.message, renumber_enums(compiled.message, data, enums) if enums else data)
     if violation := compiled.validate(payload):
         raise MisfitError(violation[1])
     return payload

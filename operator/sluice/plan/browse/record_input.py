@@ -6,7 +6,7 @@ import codecs
 import json
 import re
 from base64 import b64decode
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
@@ -14,6 +14,7 @@ from typing import Any, Final
 from sluice.plan.browse import record_slips as slips
 from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, decode_plainly
 from sluice.plan.browse.encoding import encode_by_schema
+from sluice.plan.browse.enum_notation import describe_other_meaning
 from sluice.plan.browse.hex_notation import format_hex, looks_like_hex, parse_word
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_keys import are_bytes
@@ -179,7 +180,8 @@ class RecordParser:
                 self._check_bytes(fields, name, given, dict(headers).get(frame_header))
             elif given is not None and finder is not None:
                 try:
-                    given = _encode_key(given, finder) if name == "key" else encode_by_schema(given, finder)
+                    encode = _encode_key if name == "key" else encode_by_schema
+                    given = encode(given, finder, _read_enums(fields, name))
                 except MisfitError as error:
                     remedy = f"Write it as JSON that fits the Topic's {finder.current.text.format} schema"
                     raise ValueError(f"the {name} is refused: {error}. {remedy}") from None
@@ -199,6 +201,8 @@ class RecordParser:
         if found.note:
             remedy = f"Remove {name}Base64, so that {name} is encoded" if has_both else "Correct it"
             raise ValueError(f"the {name} is refused: {found.note}. {remedy}")
+        if (enums := _read_enums(fields, name)) and (other := describe_other_meaning(enums, found.decoded)):
+            raise ValueError(f"the {name} is refused: {other}. Remove {name}Base64, so that {name} is encoded")
         by_schema = f"{name}SchemaId" in fields or fields.get(f"{name}Form") in (DataForm.AVRO, DataForm.PROTOBUF)
         shown = found.data
         if finder is None and fields.get(f"{name}Form") == DataForm.JSON:
@@ -216,10 +220,10 @@ def _refuse(slip: str | None) -> None:
         raise ValueError(slip)
 
 
-def _encode_key(text: str, finder: VersionFinder) -> bytes:
+def _encode_key(text: str, finder: VersionFinder, enums: Mapping[str, str]) -> bytes:
     """A key that is a string needs no quotes, which a shell removes anyway."""
     try:
-        return encode_by_schema(text, finder)
+        return encode_by_schema(text, finder, enums)
     except MisfitError:
         if not text.startswith(("{", "[", '"')):
             with suppress(MisfitError):
@@ -263,13 +267,23 @@ def _read_part(fields: dict[str, Any], name: str) -> bytes | str | None:
         raise ValueError(f"the {name} isn't valid {'Base64' if f'{name}Base64' in fields else 'hex'}") from None
     if isinstance(data, str) and form in (None, DataForm.TEXT, DataForm.NULL):
         return data
-    types = fields.get(f"{name}Types") or {}
-    if not isinstance(types, dict) or not all(isinstance(one, str) for one in types.values()):
-        raise ValueError(f'{name}Types has to be an object such as {{"/payload": "bytes"}}')
+    types = {} if _read_enums(fields, name) else _read_types(fields, name)
     try:
         return format_json(restore_types(data, types, is_json=form != DataForm.AVRO) if types else data)
     except RecursionError:
         raise ValueError(f"the {name} is nested too deeply") from None
+
+
+def _read_types(fields: dict[str, Any], name: str) -> dict[str, str]:
+    types = fields.get(f"{name}Types") or {}
+    if not isinstance(types, dict) or not all(isinstance(one, str) for one in types.values()):
+        raise ValueError(f'{name}Types has to be an object such as {{"/payload": "bytes"}}')
+    return types
+
+
+def _read_enums(fields: dict[str, Any], name: str) -> dict[str, str]:
+    """The types of a key or value that are values of Protobuf's enums. No other type has an equals sign."""
+    return {pointer: entry for pointer, entry in _read_types(fields, name).items() if "=" in entry}
 
 
 def _to_bytes(given: bytes | str | None) -> bytes | None:

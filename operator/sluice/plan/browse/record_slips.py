@@ -5,7 +5,10 @@ from __future__ import annotations
 import json
 import re
 from contextlib import suppress
+from datetime import timedelta
 from typing import Final
+
+from sluice.plan.times import FIRST_TIME, format_rfc3339
 
 TOMBSTONE_ADVICE: Final = 'To write a tombstone, give {"key": "…", "value": null} with --input json'
 _AS_MEANT: Final = "If you mean it, give it as a string with --input json"
@@ -14,6 +17,9 @@ _NULLS: Final = ("null", "NULL", "<null>")
 _PRINTED_LINE: Final = re.compile(r"(\d{4}-\d\d-\d\dT[\d:.]+Z|no time)  \d+:\d+  key=")
 _XML_DECLARATION: Final = re.compile(r"<\?xml [^>]*\?>")
 _DECODER: Final = json.JSONDecoder()
+_PER_SECOND: Final = {"seconds": 1, "milliseconds": 10**3, "microseconds": 10**6}
+_LIKELY_SECONDS: Final = (10**8, 10**10)
+"""The times from 1973 to 2286. In a unit that is a thousand times finer, they all lie before May 1970."""
 
 
 def describe_unfinished(text: str) -> str | None:
@@ -75,6 +81,21 @@ def describe_doubtful_key(key: str) -> str | None:
         return f"the key is {what}, which isn't the same as no key: set a key, or none at all. {_AS_MEANT}"
     if key != key.strip().strip("\ufeff"):
         return f"the key {json.dumps(key)} has a blank or an invisible character at an end: remove that. {_AS_MEANT}"
+    return None
+
+
+def describe_wrong_unit(number: float, unit: str, per_second: int) -> str | None:
+    """The refusal of a number that is a time early in 1970 in its field's ``unit``, and a likely one in a coarser."""
+    for name, size in _PER_SECOND.items():
+        if size < per_second and _LIKELY_SECONDS[0] * size <= number < _LIKELY_SECONDS[1] * size:
+            written, meant = (
+                format_rfc3339(FIRST_TIME + timedelta(microseconds=int(number) * 10**6 // one))
+                for one in (per_second, size)
+            )
+            return (
+                f"{number} looks like {name}, but as {unit} it is {written}; give the time that you mean as text,"
+                f' such as "{meant}"'
+            )
     return None
 
 

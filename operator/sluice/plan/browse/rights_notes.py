@@ -25,7 +25,7 @@ def describe_denial(identity: str | None, right: KafkaRight, effects: Sequence[s
         is_cut: whether there were too many Users to ask them all.
     """
     if identity is not None:
-        cause = f"{identity} lacks the right {right}"
+        cause = f"{identity} lacks the right {right.describe_lack()}"
     elif is_cut:
         cause = f"none of the Users that Sluice asked has the right {right}"
     else:

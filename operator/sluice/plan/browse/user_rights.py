@@ -33,13 +33,20 @@ class KafkaRight:
     topics: tuple[str, ...] | None = None
 
     def __str__(self) -> str:
+        return self._describe("both {} and {}")
+
+    def describe_lack(self) -> str:
+        """The right as one user lacks it. Kafka doesn't say whether that is on the groups or on their topics."""
+        return self._describe("{} or on {} (it needs both)")
+
+    def _describe(self, pair: str) -> str:
         if self.resource == "Cluster":
             return f"{self.operation} on the cluster"
         noun = self.resource.lower()
         subject = f"{noun}s" if self.names is None else name_items(noun, self.names)
         if self.topics is not None:
             topics = name_items("topic", self.topics) if self.topics else "the consumed topics"
-            return f"{self.operation} on both {subject} and {topics}"
+            return f"{self.operation} on {pair.format(subject, topics)}"
         return f"{self.operation} on {subject}"
 
 

@@ -79,17 +79,29 @@ def format_json(data: Any) -> str:
         raise
 
 
-def list_lost_types(value: Any, *, is_json: bool, pointer: str = "") -> Iterator[tuple[str, str]]:
-    """The JSON pointer and the type of each part that would get another type if its export were encoded again."""
-    if isinstance(value, NamedBranch):
-        yield pointer, value.name
-        value = value.value
-    if isinstance(value, ExactValue) and is_json:
-        yield pointer, _NUMBER
+def list_lost_types(value: Any, *, is_json: bool) -> Iterator[tuple[str, str]]:
+    """The JSON pointer and the type of each part that would get another type if its export were encoded again.
+
+    A Protobuf enum is listed with its name and number, since another schema may give that number another name.
+    """
+    for pointer, part in list_marked_parts(value):
+        if isinstance(part, NamedBranch):
+            yield pointer, part.name
+        elif isinstance(part, ExactValue) and is_json:
+            yield pointer, _NUMBER
+        elif isinstance(part, ProtobufEnum) and part.name is not None:
+            yield pointer, f"{part.enum}.{part.name}={part.number}"
+
+
+def list_marked_parts(value: Any, pointer: str = "") -> Iterator[tuple[str, NamedBranch | ExactValue | ProtobufEnum]]:
+    """The parts of a decoded value that say more than their export, with their JSON pointers."""
+    if isinstance(value, NamedBranch | ExactValue | ProtobufEnum):
+        yield pointer, value
+    value = value.value if isinstance(value, NamedBranch) else value
     for key, item in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
-        if isinstance(item, dict | list | NamedBranch | ExactValue):
-            step = str(key).replace("~", "~0").replace("/", "~1")
-            yield from list_lost_types(item, is_json=is_json, pointer=f"{pointer}/{step}")
+        if isinstance(item, dict | list | NamedBranch | ExactValue | ProtobufEnum):
+            step = (json.dumps(key) if isinstance(key, bool) else str(key)).replace("~", "~0").replace("/", "~1")
+            yield from list_marked_parts(item, f"{pointer}/{step}")
 
 
 def restore_types(data: Any, types: Mapping[str, str], *, is_json: bool, pointer: str = "") -> Any:

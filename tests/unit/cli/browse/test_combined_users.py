@@ -137,6 +137,13 @@ def test_a_person_who_may_not_ask_the_operator_gets_the_lag_from_a_user_that_cov
     assert (refused.exit_code, "you need the right to patch" in refused.stderr) == (1, True)
 
 
+def test_a_named_user_that_may_describe_the_topic_is_not_said_to_lack_both_rights(shop):
+    shop.kafka.commit("audit", {("nc-orders", 0): 1})
+    add_group(shop, "audit", "nc-orders")
+    note = read(shop, "topic timeline nc-orders --user nc-app")["notes"][0]
+    assert "nc-app lacks the right Describe on group audit or on topic nc-orders (it needs both), so" in note
+
+
 def test_offsets_that_no_single_user_may_see_are_unknown_rather_than_absent(shop):
     shop.kafka.commit("nc-tracking", {("ship-parcels", 0): 5})
     add_group(shop, "nc-tracking", "ship-parcels")

@@ -9,16 +9,20 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
+import typer
 import yaml
 from typer.testing import CliRunner, Result
 
 from sluice.api.base import DRY_RUN_OF
+from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_rewind import Rewind
 from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
+from sluice.cli.replay.flag_names import FLAG_OF_REMEDY
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.kafka_types import GroupDescription, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import TimeStart
+from sluice.plan.replay.planning.target import explain_reordering
 from sluice.plan.replay.rewind.new_positions import PartitionBounds, RewindInput, plan_rewind, rewind_status
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
@@ -368,6 +372,22 @@ def test_a_terminal_is_asked_at_once_if_a_topic_is_missing(
 def test_a_replay_that_is_refused_at_once_is_not_only_reported_as_created(operator: Operator) -> None:
     operator.obstacle = ("Refused", "Refused", "topic copy is compacted")
     assert run(f"{COPY} Earliest").stderr == "warning: back is refused: topic copy is compacted\n"
+
+
+def test_the_refusal_of_a_dry_run_names_the_flags_of_its_remedy(operator: Operator) -> None:
+    spec = {"clusterRef": {"name": "demo"}, "source": {"topic": "orders", "range": {}}, "target": {"topic": "copy"}}
+    spec["source"]["range"] = {"from": {"at": "Earliest"}, "to": {"at": "Latest"}}
+    why = explain_reordering(ReplayJobSpec.model_validate(spec), "copy", {"cleanup.policy": "compact"}, [])
+    operator.obstacle = ("Refused", "Refused", why)
+    result = run(f"{COPY} Earliest --dry-run")
+    assert result.exit_code == 0
+    assert "to AcceptReordering (--accept-reordering), or to SkipSuperseded (--skip-superseded)," in result.stderr
+
+
+def test_each_flag_that_a_warning_names_exists() -> None:
+    create = typer.main.get_command(app).commands["replay"].commands["create"]
+    flags = {flag for parameter in create.params for flag in parameter.opts}
+    assert {flag.split()[0] for flag in FLAG_OF_REMEDY.values()} <= flags
 
 
 @pytest.mark.parametrize("flags", ["--where=", "--key-regex=", "--key-share=", "--where= --on-error Exclude"])
