@@ -115,6 +115,8 @@ CENTS, TOTAL, EXACT_TOTAL = avro(id="long", cents="long"), avro(id="long", total
 PAYMENT, AS_TOTAL = {"id": 7, "cents": 1999}, "{'id': 7, 'total': …}"
 STATUS, RENUMBERED = with_status("NEW", "PAID", "SHIPPED"), with_status("UNSPECIFIED", "NEW", "PAID", "SHIPPED")
 MILLIS, MICROS = (avro(at={"type": "long", "connect.name": f"io.debezium.time.{n}Timestamp"}) for n in ("", "Micro"))
+DAYS = avro(day={"type": "int", "connect.name": "io.debezium.time.Date"})
+FROM_NOVEMBER = "… >= timestamp('2026-11-01T00:00:00Z')"
 NANOS = avro(at={"type": "long", "logicalType": "timestamp-nanos"})
 EVENTS = Schema("Avro", json.dumps([order(id="long") | {"name": f"shop.{name}"} for name in ("Created", "Deleted")]))
 NOTED = avro(note=["null", "string"])
@@ -183,5 +185,15 @@ EXAMPLES = {
     "int(value.status)": [Migrates({"status": "SHIPPED"}, 2, STATUS)],
     "{'at': value.at}": [Migrates({"at": NOVEMBER + 123}, {"at": NOVEMBER * 1000 + 123_000}, MILLIS, MICROS)],
     "int(value.at)": [Migrates({"at": NOVEMBER + 123}, {"at": NOVEMBER + 123}, MILLIS, MICROS, "{'at': …}")],
+    "timestamp(value.at)": [Migrates({"at": NOVEMBER}, {"at": NOVEMBER * 1000}, MILLIS, MICROS, "{'at': …}")],
+    "timestamp(value.at / 1000)": [
+        Selects({"at": at}, at == NOVEMBER, MILLIS, within=FROM_NOVEMBER) for at in (NOVEMBER, NOVEMBER - 1)
+    ],
+    "timestamp(value.day * 86400)": [
+        Selects({"day": NOVEMBER // 86_400_000 - back}, not back, DAYS, within=FROM_NOVEMBER) for back in (0, 1)
+    ],
+    "string(value.cents / 100)": [
+        Migrates(PAYMENT, {"id": 7, "total": Decimal("19.00")}, CENTS, EXACT_TOTAL, AS_TOTAL)
+    ],
     "{'shop.Deleted': {'id': value.id}}": [Migrates({"id": 7}, ("shop.Deleted", {"id": 7}), JSON, EVENTS)],
 }
