@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from sluice.cel.expressions import VARIABLES
@@ -43,6 +43,8 @@ class _Number:
 
     is_whole: bool
     division: str | None = None
+    is_text: bool = False
+    """It went through ``string()``. Such a text is valid as a decimal, so only the plan can warn of the division."""
 
 
 _Value = _Source | _Built | _Number
@@ -115,7 +117,10 @@ class _Tracer:
             self.use(values)
         if node.name in ("int", "uint", "size"):
             return [_Number(True)]
-        if node.name not in ("+", "-", "*", "/", "%", "double") or not all(parts):
+        if node.name == "string":
+            return [replace(one, is_text=True) for one in values if isinstance(one, _Number) and one.division]
+        is_text = any(isinstance(one, _Number) and one.is_text for one in values)
+        if node.name not in ("+", "-", "*", "/", "%", "double") or not all(parts) or is_text:
             return []
         division = next((one.division for one in values if isinstance(one, _Number) and one.division), None)
         if node.name != "double" and all(any(map(_may_be_whole, some)) for some in parts):
@@ -177,7 +182,10 @@ class _Tracer:
             self._count()
             if isinstance(value, _Number):
                 kinds = {one.kind for one in target}
-                if object in kinds or (float in kinds and (self._to_json or int not in kinds)):
+                if value.is_text:
+                    if float in kinds and str not in kinds:
+                        self._warn(path, f"{value.division} drops the fraction: {DIVISION_ADVICE.partition('; ')[2]}")
+                elif object in kinds or (float in kinds and (self._to_json or int not in kinds)):
                     self._warn_of_division(path, value.division)
             elif is_unknown(target):
                 inner = [one for some in value.parts.values() for one in some] if isinstance(value, _Built) else []

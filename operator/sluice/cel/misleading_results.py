@@ -8,12 +8,15 @@ from typing import Final
 
 from sluice.cel.corrections import TextEdit, TypedPart
 from sluice.cel.syntax import Syntax
+from sluice.schema.time_units import NANOS_IN
 
 _ARITHMETIC: Final = ("+", "-", "*", "/")
 _ORDERS: Final = ("<", "<=", ">", ">=")
 _TIME_WITH_ZONE: Final = re.compile(
     r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]+)?(Z|[+-][0-9:]{5})"
 )
+_SECOND: Final = 10**9
+"""In nanoseconds."""
 _INEXACT: Final = "doubles aren't exact, so 19.99 * 100 is just below 1999"
 
 PartOf = Callable[[Syntax], TypedPart]
@@ -22,13 +25,22 @@ Doubt = tuple[str, TextEdit | None]
 """The rest of a sentence that begins with the part's text, and a correction."""
 
 
-def find_doubts(node: Syntax, part_of: PartOf) -> Iterator[Doubt]:
+def find_doubts(node: Syntax, part_of: PartOf, *, is_migration: bool) -> Iterator[Doubt]:
     """The reasons why this part itself, apart from those within it, may mislead."""
     if node.kind == "call" and node.name in ("int", "uint") and len(node.parts) == 1:
         (number,) = node.parts
         if number[:2] == ("operator", "*") and not _list_operand_kinds(number, part_of).isdisjoint({float, object}):
             text = part_of(number).text
             yield f"cuts off the fraction, and can be 1 too low: {_INEXACT}", part_of(number).replace(_add_half(text))
+    elif node[:2] == ("call", "timestamp") and len(node.parts) == 1 and not is_migration:  # a migration uses the unit
+        count = part_of(node.parts[0])
+        for unit in {one.unit for one in count.types if one.unit}:
+            nanos = NANOS_IN[unit]
+            to_seconds = f"* {nanos // _SECOND}" if nanos > _SECOND else f"/ {_SECOND // nanos}"
+            yield (
+                f"takes the number as seconds, but the schema says {unit}",
+                count.replace(f"{count.text} {to_seconds}"),
+            )
     elif node.kind == "operator" and node.name in ("==", "!=", *_ORDERS):
         left, right = map(part_of, node.parts)
         for one, other in ((left, right), (right, left)):

@@ -60,7 +60,7 @@ class TypeFinding(NamedTuple):
 
 def find_type_mistakes(text: str, tree: Syntax, value: Types, *, is_migration: bool) -> list[TypeFinding]:
     """The findings about an expression, in which ``value`` has these types."""
-    checker = _TypeChecker(text, tree)
+    checker = _TypeChecker(text, tree, is_migration=is_migration)
     scope = {**rules.make_variable_types(is_migration=is_migration), "value": value}
     if is_migration:
         checker.visit(tree, scope, _Need.VALUE)
@@ -79,7 +79,8 @@ _Scope = Mapping[str, Types]
 
 
 class _TypeChecker:
-    def __init__(self, text: str, tree: Syntax) -> None:
+    def __init__(self, text: str, tree: Syntax, *, is_migration: bool = False) -> None:
+        self._is_migration = is_migration
         self.findings: list[TypeFinding] = []
         self._text = text
         self._visited: dict[int, TypedPart] = {}
@@ -117,9 +118,12 @@ class _TypeChecker:
         types = visitors.get(node.kind, self._visit_collection)(node, scope, need)
         part = self._make_part(node, types if types and self._get_text(node) not in self._probed else ANY)
         self._visited[id(node)] = part
-        for message, edit in find_doubts(node, lambda one: self._visited.get(id(one)) or self._make_part(one)):
+        for message, edit in find_doubts(node, self._find_part, is_migration=self._is_migration):
             self._doubt(node, message, edit)
         return part
+
+    def _find_part(self, node: Syntax) -> TypedPart:
+        return self._visited.get(id(node)) or self._make_part(node)
 
     def _visit_all(self, nodes: Sequence[Syntax], scope: _Scope, need: _Need) -> list[TypedPart]:
         """Visit the operands of an operation that fails if one of them does."""

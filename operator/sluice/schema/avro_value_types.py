@@ -14,6 +14,7 @@ from sluice.schema.value_types import (
     DOUBLE,
     FLOAT,
     INT,
+    INT_IN_UNIT,
     NULL,
     STRING,
     Types,
@@ -26,8 +27,6 @@ from sluice.schema.value_types import (
 _BY_KIND: Final = {
     "null": NULL,
     "boolean": BOOL,
-    "int": INT,
-    "long": INT,
     "float": FLOAT,
     "double": DOUBLE,
     "string": STRING,
@@ -54,6 +53,8 @@ def _describe(of: AvroType) -> Types:
             return make_list_type(_describe(of.parts[0]))
         case "map":
             return make_map_type(_describe(of.parts[0]))
+        case "int" | "long":
+            return INT_IN_UNIT.get(of.label, INT)
         case "enum":
             return (ValueType(str, choices=tuple(of.symbols), names=tuple(of.symbols)),)
         case "record":

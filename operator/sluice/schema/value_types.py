@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib import import_module
 from typing import Any, Final
 
 from sluice.schema.schema import compile_schema
 from sluice.schema.texts import SchemaText
+from sluice.schema.time_units import NANOS_IN
 
 _MODULES: Final = {"Avro": "avro_value_types", "JSONSchema": "json_value_types", "Protobuf": "protobuf_value_types"}
 _MOST_ALTERNATIVES: Final = 256
@@ -34,6 +35,8 @@ class ValueType:
     """A description for messages, if ``kind`` doesn't say enough."""
     is_rare: bool = False
     """Only extreme values have this type, so it is hardly what an expression means."""
+    unit: str = ""
+    """The unit of a whole number that stands for a time, as in `time_units`."""
     fields: tuple[str, ...] = ()
     """The declared fields of a map."""
     always_set: frozenset[str] = frozenset()
@@ -54,6 +57,7 @@ BOOL: Final[Types] = (ValueType(bool),)
 STRING: Final[Types] = (ValueType(str),)
 BYTES: Final[Types] = (ValueType(bytes),)
 INT: Final[Types] = (ValueType(int, allows=lambda number: float(number).is_integer(), words="a whole number"),)
+INT_IN_UNIT: Final[dict[str, Types]] = {unit: (replace(INT[0], unit=unit),) for unit in NANOS_IN}
 DOUBLE: Final[Types] = (ValueType(float),)
 NUMBER: Final[Types] = (ValueType(int), *DOUBLE)
 

@@ -3,9 +3,10 @@
 import pytest
 
 from sluice.cel.expressions import compile_cel_value
-from sluice.cel.schema_check import ValueSchemas, check_migration
+from sluice.cel.schema_check import ValueSchemas, check_migration, check_selection
 from tests.unit.cel.test_schema_check import check, read_suggestion
 from tests.unit.cel.typed_orders import AVRO
+from tests.unit.plan.replay.planning.test_migration_changes import avro
 
 
 def evaluate(text, value):
@@ -63,3 +64,12 @@ def test_bytes_whose_base64_looks_like_a_word_are_offered_in_both_meanings():
     refusal = check("Avro", "value.token == 'AAEC'").refusal
     assert r"it stands for b'\x00\x01\x02'" in refusal
     assert read_suggestion(refusal) == "value.token == b'AAEC'"
+
+
+@pytest.mark.parametrize(("name", "count"), [("Date", 20_758), ("Timestamp", 1_793_491_200_000)])
+def test_a_selection_is_told_to_convert_a_debezium_time_to_seconds(name, count):
+    schemas = ValueSchemas([avro(at={"type": "long", "connect.name": f"io.debezium.time.{name}"})])
+    meant = read_suggestion(check_selection("timestamp(value.at) == timestamp(1793491200)", schemas).warning)
+    assert evaluate(meant, {"at": count}) is True
+    assert check_selection(meant, schemas).warning is None
+    assert check_migration("{'at': timestamp(value.at)}", schemas).warning is None

@@ -142,6 +142,15 @@ def test_the_plan_says_which_results_of_an_expression_wont_fit(cel, note):
     assert [one[: len(note or "")] for one in describe(SOURCE, TARGET, cel).get("notes", ())] == [note] * bool(note)
 
 
+def test_the_plan_warns_of_a_quotient_that_goes_into_a_decimal_as_text():
+    money = avro(total={"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2})
+    quotient, joined = "string(value.cents / 100)", "string(value.cents / 100) + '.' + string(value.cents % 100)"
+    (note,) = describe(SOURCE, money, f"{{'total': {quotient}}}")["notes"]
+    assert note.startswith("value.total: value.cents / 100 drops the fraction")
+    assert "notes" not in describe(SOURCE, money, f"{{'total': {joined}}}")
+    assert "notes" not in describe(SOURCE, avro(total="string"), f"{{'total': {quotient}}}")
+
+
 def test_a_value_that_is_passed_on_is_compared_through_recursive_types_and_enums():
     source = avro(status=symbols("NEW", "LOST"), next=["null", "Order"])
     lists = describe(source, avro(optional("note"), status=symbols("NEW"), next=["null", "Order"]), "value")
