@@ -1,6 +1,6 @@
 """``python -m sluice.api.generate [--check]``: writes what is made from the models, or says what is out of date.
 
-Made are ``crds/``, the Helm chart's copy of them, its dashboards, ``docs/reference/`` with the page of the metrics,
+Made are ``crds/``, the Helm chart's copy of them, its dashboards, the pages of kinds and metrics in ``docs/reference/``,
 and the copy of the runbooks and troubleshooting guides that ``kubectl sluice dashboard`` shows.
 """
 
@@ -28,7 +28,8 @@ _DASHBOARDS: Final = "sluice.observability.dashboards"
 """The module whose ``files()`` are the chart's dashboards; by name, likewise."""
 _MANUAL: Final = "sluice.cli.dashboard.manual"
 """The module whose ``files()`` are the dashboard's copy of the runbooks and troubleshooting guides."""
-_NO_KINDS: Final = "\nBesides: the operator's [metrics](metrics.md).\n"
+_PAGE_FOOTER: Final = "\n<!-- Generated from operator/sluice by `make generate`; do not edit. -->\n"
+"""Distinguishes generated reference pages from the hand-written ones in the same directory."""
 
 
 @cache
@@ -41,8 +42,7 @@ def generated_files() -> Mapping[Path, str]:
     folder = Path("docs/reference")
     for module in _REFERENCE:
         pages: dict[str, str] = import_module(module).pages()
-        files |= {folder / name: text for name, text in pages.items()}
-    files[folder / "README.md"] += _NO_KINDS
+        files |= {folder / name: text + _PAGE_FOOTER for name, text in pages.items()}
     files |= import_module(_DASHBOARDS).files() | import_module(_MANUAL).files()
     return files
 
@@ -72,7 +72,7 @@ def find_stale_files(root: Path) -> list[Path]:
         file.relative_to(root)
         for folder in folders
         for file in sorted((root / folder).glob("*"))
-        if file.relative_to(root) not in files
+        if file.relative_to(root) not in files and not _is_handwritten_page(file)
     ]
     return sorted([*differing, *left_over])
 
@@ -91,6 +91,10 @@ def write(root: Path) -> list[Path]:
         else:
             (root / path).unlink()
     return changed
+
+
+def _is_handwritten_page(path: Path) -> bool:
+    return path.suffix == ".md" and _PAGE_FOOTER not in path.read_text(encoding="utf-8")
 
 
 def _has(path: Path, text: str) -> bool:

@@ -23,10 +23,8 @@ _LIMITS: Final = (
 
 
 def pages() -> dict[str, str]:
-    """Markdown pages by file name, with an index."""
-    by_file = {f"{kind.kind.lower()}.md": page(kind) for kind in KINDS.values()}
-    by_file["README.md"] = _index()
-    return by_file
+    """Markdown pages by file name."""
+    return {f"{kind.kind.lower()}.md": page(kind) for kind in KINDS.values()}
 
 
 def page(kind: Kind) -> str:
@@ -51,14 +49,6 @@ def page(kind: Kind) -> str:
         "",
     ]
     return "\n".join(lines)
-
-
-def _index() -> str:
-    rows = [
-        f"| [{kind.kind}]({kind.kind.lower()}.md) | `{kind.short}` | {object_schema(kind)['description']} |"
-        for kind in KINDS.values()
-    ]
-    return "\n".join(["# Reference", "", "| kind | short name | what it says |", "|---|---|---|", *rows, ""])
 
 
 def _table(schema: Mapping[str, Any], *, with_defaults: bool) -> list[str]:

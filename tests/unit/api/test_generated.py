@@ -30,6 +30,15 @@ def test_writing_makes_missing_changed_and_left_over_files_right(tmp_path: Path)
     assert not left_over.exists()
 
 
+def test_a_handwritten_reference_page_is_kept_and_the_page_of_a_removed_kind_is_not(tmp_path: Path) -> None:
+    write(tmp_path)
+    folder = tmp_path / "docs/reference"
+    (folder / "limits.md").write_text("# Limits\n")
+    (folder / "queue.md").write_text((folder / "topic.md").read_text())
+    assert write(tmp_path) == [Path("docs/reference/queue.md")]
+    assert (folder / "limits.md").exists()
+
+
 def test_the_charts_copy_is_kept_on_uninstall_and_otherwise_the_same() -> None:
     files = generated_files()
     for kind in KINDS.values():

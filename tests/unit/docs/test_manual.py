@@ -153,6 +153,11 @@ def test_the_manual_lists_every_guide() -> None:
     assert {*manual.parent.glob("*.md"), *(manual.parent / "guides").glob("*.md")} - {manual} <= listed
 
 
+def test_the_reference_lists_every_page_of_its_own() -> None:
+    index = ROOT / "docs" / "reference" / "README.md"
+    assert set(index.parent.glob("*.md")) - {index} <= {link.path for link in docs.links(index)}
+
+
 def test_the_page_on_scenarios_lists_every_module() -> None:
     page = (ROOT / "docs" / "e2e.md").read_text(encoding="utf-8")
     modules = {path.stem.removeprefix("test_") for path in (ROOT / "e2e").glob("test_*.py")}
