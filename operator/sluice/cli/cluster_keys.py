@@ -15,6 +15,7 @@ from sluice.api.objects import Cluster
 from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.kube.client import Kube
+from sluice.plan.times import format_duration
 
 _POLL_SECONDS: Final = 0.5
 _SLOW: Final = (Subject.CA, Subject.QUORUM_CA)
@@ -96,4 +97,4 @@ def _describe_unconfirmed(cluster: Cluster, subject: Subject, value: str, second
         ready = [entry.message for entry in cluster.status.conditions if entry.type == ConditionType.READY]
         says = f". The cluster's condition Ready says: {ready[0]}" if ready else ""
         why = f"Sluice hasn't begun to replace {NOUNS[subject]}. Check that the operator runs{says}"
-    return f"not complete within {seconds:g} s. The request stays. {why}"
+    return f"not complete within {format_duration(seconds)}. The request stays. {why}"

@@ -30,7 +30,7 @@ from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import describe_bad_name, fail, split_namespace
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
-from sluice.cli.printing import format_duration, format_fields, format_line, format_output, format_rows, join_sections
+from sluice.cli.printing import format_fields, format_line, format_output, format_table, join_sections
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.group_views import GroupDetails
@@ -40,6 +40,7 @@ from sluice.plan.group.error_budget import compute_budget, describe_budget, upda
 from sluice.plan.group.lag import condition_of, unknown_since
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import format_count
+from sluice.plan.times import format_duration
 
 ANSWER_SECONDS: Final = 30.0
 _POLL_SECONDS: Final = 0.2
@@ -188,8 +189,8 @@ async def _await_report(kube: Kube, before: ConsumerGroup) -> tuple[ConsumerGrou
             return group, cause
         if waited > ANSWER_SECONDS:
             return group, (
-                f"the operator didn't answer within {ANSWER_SECONDS:g} s. The condition Ready says whether it can read"
-                " the group; if it can, the operator may not be running, or be an earlier release"
+                f"the operator didn't answer within {format_duration(ANSWER_SECONDS)}. The condition Ready says whether"
+                " it can read the group; if it can, the operator may not be running, or be an earlier release"
             )
         if REPORT_ANNOTATION not in group.annotations:  # another user's ``group show`` has removed it
             await annotate_resource(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
@@ -229,13 +230,13 @@ def group_summary_lines(
 def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> Iterator[str]:
     """The tables of ``group show``: conditions, partitions and members. Only the operator finds stuck partitions."""
     conditions = ((entry.type, entry.status, entry.message or entry.reason) for entry in status.conditions)
-    yield format_rows(("CONDITION", "STATUS", "MESSAGE"), conditions)
+    yield format_table(("CONDITION", "STATUS", "MESSAGE"), conditions, wrap_last=True)
     if (report := status.lag_report) is not None:
         stuck = {
-            (part.topic, part.partition): format_duration(int((report.time - part.since).total_seconds()))
+            (part.topic, part.partition): format_duration((report.time - part.since).total_seconds())
             for part in status.stuck
         }
-        yield format_rows(
+        yield format_table(
             ("PARTITION", "COMMITTED", "END", "RECORDS", "AGE", "MEMBER", "STUCK" if with_stuck else ""),
             (
                 (
@@ -254,7 +255,7 @@ def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> I
         (peer.client_id, peer.host, peer.instance_id or "", "; ".join(map(": ".join, peer.partitions.items())))
         for peer in (status.membership.members if status.membership else ())
     )
-    yield format_rows(("MEMBER", "HOST", "INSTANCE", "PARTITIONS"), members)
+    yield format_table(("MEMBER", "HOST", "INSTANCE", "PARTITIONS"), members, wrap_last=True)
 
 
 def _describe_members(membership: MembershipStatus | None) -> str:

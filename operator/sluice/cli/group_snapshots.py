@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 import typer
-from rich.table import Table
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, ConditionType
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
@@ -17,13 +16,13 @@ from sluice.api.objects import ConsumerGroup, cluster_key, clusters_of
 from sluice.api.reasons import Reason
 from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
-from sluice.cli.printing import format_duration, format_output, print_table
+from sluice.cli.printing import format_output, format_table
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.group.snapshot import snapshot_cause, snapshot_time
 from sluice.plan.group.snapshot_schedule import NONE_OF_SHARE_GROUPS, partitions_hash
 from sluice.plan.group.start_positions import group_id
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 
 _POLL_SECONDS: Final = 0.2
 
@@ -53,7 +52,8 @@ async def request_snapshot(kube: Kube, group: ConsumerGroup, seconds: float) -> 
             trouble = _failing_condition(group)
             why = f"The ConsumerGroup says: {trouble.message}" if trouble else "Check that the operator runs"
             return print_failure(
-                f"{group.name}: no snapshot within {seconds:g} s. The request stays, and Sluice keeps trying. {why}"
+                f"{group.name}: no snapshot within {format_duration(seconds)}. The request stays, and Sluice keeps"
+                f" trying. {why}"
             )
         await asyncio.sleep(_POLL_SECONDS)
         group = await get_resource(kube, "ConsumerGroup", group.namespace, group.name)
@@ -82,11 +82,11 @@ async def print_snapshots(kube: Kube, group: ConsumerGroup, now: datetime, outpu
         ]
         print(format_output(rows, output))
     elif snapshots:
-        table = Table("NAME", "TAKEN", "AGE", "CAUSE", box=None, pad_edge=False)
-        for taken, name in snapshots:
-            age = format_duration(max(0, int((now - taken).total_seconds())))
-            table.add_row(name, format_time(taken), age, snapshot_cause(name))
-        print_table(table)
+        cells = (
+            (name, format_time(taken), format_duration((now - taken).total_seconds()), snapshot_cause(name))
+            for taken, name in snapshots
+        )
+        print(format_table(("NAME", "TAKEN", "AGE", "CAUSE"), cells))
     elif group.spec.is_share:
         typer.echo(f"{group.name}: {NONE_OF_SHARE_GROUPS}", err=True)
     else:

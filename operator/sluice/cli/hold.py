@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any, Final
 
 import typer
-from rich.table import Table
 
 from sluice.api.base import API_VERSION, ConditionType
 from sluice.api.objects import RetentionHold, cluster_key, parse
@@ -13,9 +12,8 @@ from sluice.api.reasons import Reason
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, require_namespace, with_kubernetes
-from sluice.cli.printing import format_output, print_table
+from sluice.cli.printing import format_output, format_table
 from sluice.kube.client import Kube
-from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.hold.messages import split_effect
 from sluice.plan.hold.release import explain_bad_reason, read_release
 from sluice.plan.text import name_items
@@ -34,14 +32,18 @@ async def run_list_holds(kube: Kube, everywhere: bool, output: str | None, names
     if output is not None:
         print(format_output(rows, output))
     elif rows:
-        table = Table("NAME", "CLUSTER", "TOPICS", "STATE", "UNTIL", "REASON", box=None, pad_edge=False)
-        for column in table.columns:
-            column.overflow = "fold"
-        for row in rows:
-            name = f"{row['namespace']}/{row['name']}" if everywhere else row["name"]
-            state, until = row["state"] or "Pending", row["until"] or "release"
-            table.add_row(name, row["cluster"], ", ".join(row["topics"]), state, until, escape_controls(row["reason"]))
-        print_table(table)
+        cells = (
+            (
+                f"{row['namespace']}/{row['name']}" if everywhere else row["name"],
+                row["cluster"],
+                ", ".join(row["topics"]),
+                row["state"] or "Pending",
+                row["until"] or "release",
+                row["reason"],
+            )
+            for row in rows
+        )
+        print(format_table(("NAME", "CLUSTER", "TOPICS", "STATE", "UNTIL", "REASON"), cells, wrap_last=True))
     else:
         where = "any namespace" if everywhere else f"namespace {namespace}; -A lists those of all namespaces"
         typer.echo(f"no holds in {where}", err=True)

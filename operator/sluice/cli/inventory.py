@@ -15,6 +15,7 @@ from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, new_request_token
 from sluice.kube.client import Kube
 from sluice.plan.importing.inventory import ERROR_KEY, IMPORT_ANNOTATION, INVENTORY_KEY, Inventory, inventory_name
+from sluice.plan.times import format_duration
 
 ANSWER_SECONDS: Final = 120.0
 """Timeout for the operator's answer. The operator reads the configuration of every topic."""
@@ -39,8 +40,8 @@ async def request_inventory(kube: Kube, cluster: Cluster, scope: str = "") -> In
     if answer is None:
         message = next((c.message for c in cluster.status.conditions if c.type == "Ready"), "it has no status yet")
         fail(
-            f"the operator didn't answer within {ANSWER_SECONDS:g} s: it may not be running, or be an earlier "
-            f"release. Condition Ready of {cluster.name}: {message}"
+            f"the operator didn't answer within {format_duration(ANSWER_SECONDS)}: it may not be running, or be an "
+            f"earlier release. Condition Ready of {cluster.name}: {message}"
         )
     if (error := (answer.get("data") or {}).get(ERROR_KEY)) is not None:
         fail(f"{cluster.name} can't be read: {error}")

@@ -1,4 +1,4 @@
-"""Formatting of the commands' output: JSON, YAML, tables and durations."""
+"""Formatting of the commands' output: JSON, YAML, tables and lines of text."""
 
 from __future__ import annotations
 
@@ -8,21 +8,20 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import yaml
+from rich.cells import cell_len
 
 from sluice.plan.browse.safe_text import escape_controls
-
-if TYPE_CHECKING:
-    from rich.console import Console, RenderableType
 
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9._/-]*")
 """Text that no reader of YAML takes for anything else, but for the words below."""
 _WORDS: Final = frozenset({"y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan", "inf"})
 
 _UNLIMITED: Final = 1_000_000
-"""A console width at which no row wraps."""
+"""The width of a pipe or a file, at which no line wraps."""
+_COLUMN_GAP: Final = "  "
 
 
 class _Dumper(yaml.SafeDumper):
@@ -50,38 +49,41 @@ def format_documents(values: Iterable[Any]) -> str:
     return "".join(f"---\n{format_output(value, 'yaml')}\n" for value in values)
 
 
-def print_table(table: RenderableType) -> None:
-    """Print a table: in a terminal as wide as that is, and otherwise with each row in one line, as `grep` needs it."""
-    console = make_console()
-    if console.is_terminal:
-        console.print(table)
-        return
-    console.width = _UNLIMITED
-    for line in console.render_lines(table, pad=False):
-        print("".join(segment.text for segment in line).rstrip())
+def print_lines(*lines: str) -> None:
+    """Print text without wrapping it. It may quote users' text, so control characters but newlines are escaped."""
+    for line in lines:
+        print(*map(escape_controls, line.split("\n")), sep="\n", flush=True)
 
 
-def make_console() -> Console:
-    """A console for standard output, on which text stays text."""
-    from rich.console import Console
+def format_table(headings: Sequence[str], rows: Iterable[Sequence[object]], *, wrap_last: bool = False) -> str:
+    """The table of all commands: left-aligned columns as kubectl prints them, or an empty string without rows.
 
-    return Console(markup=False, emoji=False, highlight=False)
+    No cell is ever cut, and in a pipe each row is one line. Control characters are escaped, and None is ``unknown``.
 
-
-def format_rows(headers: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
-    """A table of harmless text, in which None is ``unknown``; empty without rows. It is quick for thousands of rows.
-
-    In a pipe each row is one line. In a terminal, a last cell that doesn't fit goes into lines beneath its row.
+    Args:
+        wrap_last: the last column contains sentences or lists. If such a cell doesn't fit into the terminal, it is
+            printed in indented lines beneath its row.
     """
-    cells = [["unknown" if cell is None else escape_controls(str(cell)) for cell in row] for row in rows]
-    widths = [max(map(len, column)) for column in zip(headers, *cells, strict=True)]
+    body = [["unknown" if cell is None else escape_controls(str(cell)) for cell in row] for row in rows]
+    if not body:
+        return ""
+    # `cell_len` counts the columns of a terminal, of which a Chinese character occupies two and an accent none.
+    widths = [max(map(cell_len, column)) for column in zip(headings, *body, strict=True)]
+    room = _measure_width() if wrap_last else _UNLIMITED
+
+    def align(cells: Sequence[str]) -> str:
+        padded = (cell + " " * (width - cell_len(cell)) for cell, width in zip(cells, widths, strict=False))
+        return _COLUMN_GAP.join(padded).rstrip()
+
     lines = []
-    for row in [headers, *cells] if cells else ():
-        line = "  ".join(map(str.ljust, row, widths)).rstrip()
-        if len(line) > _measure_width() and row[-1]:
-            beneath = "" if row is headers else "\n" + format_line("    ", row[-1])
-            line = line.removesuffix(row[-1].rstrip()).rstrip() + beneath
-        lines.append(line)
+    for row in [headings, *body]:
+        line = align(row)
+        if cell_len(line) <= room or not row[-1]:
+            lines.append(line)
+        elif row is headings:
+            lines.append(align(row[:-1]))
+        else:
+            lines += [align(row[:-1]), format_line("    ", row[-1])]
     return "\n".join(lines)
 
 
@@ -104,14 +106,3 @@ def join_sections(*sections: str) -> str:
 
 def _measure_width() -> int:
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else _UNLIMITED
-
-
-def format_duration(seconds: int) -> str:
-    """A number of seconds in its two largest units: ``3 h 20 min``."""
-    units = ((86_400, "d"), (3600, "h"), (60, "min"), (1, "s"))
-    largest = next((n for n, (size, _) in enumerate(units) if seconds >= size), len(units) - 1)
-    parts = []
-    for size, unit in units[largest : largest + 2]:
-        count, seconds = divmod(seconds, size)
-        parts += [f"{count} {unit}"] if count else []
-    return " ".join(parts) or "0 s"

@@ -9,15 +9,13 @@ from datetime import UTC, datetime
 from typing import Final
 
 import typer
-from rich.table import Table
-from rich.text import Text
 
 from sluice.api.base import Model
 from sluice.api.objects import Cluster
 from sluice.cli.inventory import request_inventory
 from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import get_resource, list_visible, with_kubernetes
-from sluice.cli.printing import format_output, print_table
+from sluice.cli.printing import format_output, format_table
 from sluice.kube.client import Kube
 from sluice.plan.importing.inventory import RETENTION_ONLY
 from sluice.plan.topic.retention_report import ExactRow, RetentionRow, retention_rows
@@ -77,19 +75,15 @@ def _print(kind: type[Model], rows: Sequence[Model], output: str | None, if_none
     elif output == "csv":
         print(report_csv(kind, rows), end="")
     elif rows:
-        print_table(report_table(kind, rows))
+        print(report_table(kind, rows))
     else:
         print(if_none)
 
 
-def report_table(kind: type[Model], rows: Sequence[Model]) -> Table:
+def report_table(kind: type[Model], rows: Sequence[Model]) -> str:
     """A report for people, with a column for each field of its rows."""
-    grid = Table(*(name.replace("_", " ").strip().upper() for name in kind.model_fields), box=None, pad_edge=False)
-    for column in grid.columns:
-        column.overflow = "fold"
-    for row in rows:
-        grid.add_row(*(Text(_write_cell(getattr(row, name))) for name in kind.model_fields))
-    return grid
+    headings = [name.replace("_", " ").strip().upper() for name in kind.model_fields]
+    return format_table(headings, ([_write_cell(getattr(row, name)) for name in kind.model_fields] for row in rows))
 
 
 def report_csv(kind: type[Model], rows: Sequence[Model]) -> str:

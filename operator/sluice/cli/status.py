@@ -19,7 +19,7 @@ from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.listing_output import format_groups
 from sluice.cli.browse.listing_session import Printout, print_or_watch
 from sluice.cli.kubernetes import current_namespace, open_kubernetes, require_namespace
-from sluice.cli.printing import format_fields, format_output, format_rows, join_sections
+from sluice.cli.printing import format_fields, format_output, format_table, join_sections
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
@@ -30,6 +30,7 @@ from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.doctor.object_advice import is_finished
 from sluice.plan.text import format_count, name_items
+from sluice.plan.times import format_duration
 
 LAG_SECONDS: Final = 5.0
 """Time that Kafka has to tell the lag of all groups."""
@@ -97,7 +98,8 @@ def format_objects(bodies: Sequence[Body], *, with_namespace: bool) -> str:
         says_nothing = own in troubles or (troubles and own == (Reason.READY, ""))
         rows += [(one.namespace, one.kind, one.name, ready, *why) for why in ([] if says_nothing else [own]) + troubles]
     first = 0 if with_namespace else 1
-    return format_rows(("NAMESPACE", "KIND", "NAME", "READY", "REASON", "MESSAGE")[first:], (r[first:] for r in rows))
+    headings = ("NAMESPACE", "KIND", "NAME", "READY", "REASON", "MESSAGE")
+    return format_table(headings[first:], (row[first:] for row in rows), wrap_last=True)
 
 
 async def _format_clusters(kube: Kube, bodies: Sequence[Body]) -> list[str]:
@@ -172,7 +174,9 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
             async with asyncio.timeout(LAG_SECONDS), turns, open_session(kube, namespace, cluster, need, None) as one:
                 return await read(one, namespace, cluster)
         except TimeoutError:
-            cause = f"{cluster} didn't answer within {LAG_SECONDS:g} s. kubectl sluice group list waits longer"
+            cause = (
+                f"{cluster} didn't answer within {format_duration(LAG_SECONDS)}. kubectl sluice group list waits longer"
+            )
         except (BrowseError, KafkaError, KubeError) as error:
             cause = str(error).split(", or name one with --user")[0]  # a flag that this command lacks
         note = f"The lag is unknown: {cause}. With kubectl sluice group show GROUP, the operator measures one group."

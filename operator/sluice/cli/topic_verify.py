@@ -11,11 +11,12 @@ from sluice.api.archive import VERIFY_ANNOTATION
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Topic, ready_condition
 from sluice.api.topic_verification import VerificationResult, WriterKind
-from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
+from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.erasure import find_topic
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.printing import format_output
+from sluice.cli.progress import ProgressBar
 from sluice.kube.client import Kube
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.text import format_count
@@ -44,13 +45,13 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
     if fault := _find_fault(topic):
         print_note(f"{name}: the verification may have to wait. {fault}")
     end, run = time.monotonic() + seconds, before
-    with show_progress(f"verifying {name}") as show:
+    with ProgressBar() as bar:
         while run is None or run.result is None or run == before or not _is_idle(topic):
             percent = run.percent if run is not None and run.result is None else None
             if time.monotonic() >= end:
                 why = f"is at {percent} %" if percent is not None else f"hasn't begun. {_describe_wait(topic)}"
                 return print_note(f"{name}: the verification {why}. Run this command again to follow it", INCOMPLETE)
-            show(percent)
+            bar.show(percent, f"verifying {name}")
             await asyncio.sleep(_POLL_SECONDS)
             topic = await get_resource(kube, "Topic", namespace, name)
             run = topic.status.verification

@@ -20,7 +20,7 @@ from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.read_only import is_read_only
 from sluice.plan.text import join_some, name_items
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 from sluice.plan.user.external_rotation import explain_rotation_wait
 from sluice.plan.user.former_logins import describe_use, recent_clients
 from sluice.plan.user.own_password import describe_source
@@ -96,7 +96,10 @@ def describe_unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
     """The message for a rotation or revocation that the User's status hasn't confirmed within ``seconds``."""
     risk = ", so its credentials may still work" if revoke else ""
     why = _quote_ready(user)
-    return f"{user.name}: not confirmed within {seconds:g} s{risk}. The request stays, and Sluice keeps trying. {why}"
+    return (
+        f"{user.name}: not confirmed within {format_duration(seconds)}{risk}. The request stays, and Sluice keeps"
+        f" trying. {why}"
+    )
 
 
 def _quote_ready(user: User) -> str:

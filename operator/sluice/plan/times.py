@@ -51,18 +51,28 @@ def format_ms(time_ms: int) -> str:
         return format_day(time_ms)
 
 
+def format_duration(seconds: float) -> str:
+    """A duration as the commands print it: its two largest units, such as ``7d`` or ``1h30m``.
+
+    Flags and specs accept this form. A negative duration, which comes from clocks that differ, is ``0s``.
+    """
+    return "".join(f"{count}{unit[0]}" for count, unit in _split_duration(max(0, int(seconds)))) or "0s"
+
+
 def describe_duration(length: timedelta) -> str:
-    """A duration in its two largest units, such as ``7 days`` or ``1 hour 30 minutes``."""
-    left = round(length.total_seconds())
+    """A duration in the operator's sentences: its two largest units, such as ``7 days`` or ``1 hour 30 minutes``."""
+    parts = _split_duration(round(length.total_seconds()))
+    return " ".join(f"{count:,} {unit}{'' if count == 1 else 's'}" for count, unit in parts) or "less than a second"
+
+
+def _split_duration(seconds: int) -> list[tuple[int, str]]:
+    """The counts of the largest unit that fits and of the next smaller unit, without a count of zero."""
     parts: list[tuple[int, str]] = []
-    for unit, seconds in _UNITS:
-        count, left = divmod(left, seconds)
+    for unit, size in _UNITS:
+        count, seconds = divmod(seconds, size)
         if count or parts:
             parts.append((count, unit))
-        if len(parts) == 2:
-            break
-    phrases = [f"{count:,} {unit}{'' if count == 1 else 's'}" for count, unit in parts if count]
-    return " ".join(phrases) or "less than a second"
+    return [(count, unit) for count, unit in parts[:2] if count]
 
 
 def guess_time(number: int) -> datetime | None:

@@ -202,7 +202,7 @@ async def test_a_group_is_rewound_to_a_time_of_the_timeline_and_back(here: World
             expect(button(page, "Start Rewind")).to_have_count(0)
             button(page, "Plan").click()
             expect(card(page, "Rewind")).to_contain_text("Offsets back1,860")
-            expect(card(page, "Rewind")).to_contain_text("the Rewind waits up to 10 min")
+            expect(card(page, "Rewind")).to_contain_text("the Rewind waits up to 10m")
             expect(card(page, "Rewind").locator(".partition")).to_have_text([f"{topic}-{n}" for n in range(3)])
             cut = "(cells) => cells.filter((cell) => cell.scrollWidth > cell.clientWidth).length"
             assert card(page, "Rewind").get_by_role("cell").evaluate_all(cut) == 0

@@ -6,6 +6,7 @@ import asyncio
 import json
 import os
 import pty
+import re
 import sys
 import uuid
 from collections.abc import AsyncIterator
@@ -141,7 +142,7 @@ async def test_a_terminal_gets_a_bar_that_the_last_line_replaces(searched: Searc
     with open(ours, "rb", buffering=0) as terminal, suppress(OSError):  # noqa: ASYNC230 - the writer is gone
         while more := terminal.read(4096):
             shown += more
-    assert b"\r[##########..........] found 100 records; read 100 of 200" in shown
+    assert re.search(rb"\r\[#{10}\.{10}\] 50%  \w+  found 100 records; read 100 of 200", shown)
     assert shown.endswith(b"\nfound 200 records; read 200 of 200 offsets in the range (100%)\r\n")
 
 

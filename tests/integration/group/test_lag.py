@@ -188,7 +188,7 @@ async def test_a_storm_of_rebalances_changes_no_lag_and_writes_no_status(
             await leave(client)
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert lines[0].endswith(f"1 member, protocol {protocol}")
-    assert f"{name}-1 0 5 5 1 h app-7" in lines
+    assert f"{name}-1 0 5 5 1h app-7" in lines
     assert f"app-7 127.0.0.1 {name}: 0-2" in lines
     assert any(f"maxSeconds (60): the next record is about 3,600 seconds old in {name}-1" in line for line in lines)
     await here.settle(key)

@@ -1,12 +1,11 @@
-"""Text stays text, whichever reader of YAML comes."""
+"""Text stays text in YAML, in tables and in lines."""
 
 from __future__ import annotations
 
 import pytest
 import yaml
-from rich.table import Table
 
-from sluice.cli.printing import format_documents, format_output, print_table
+from sluice.cli.printing import format_documents, format_output, format_table, print_lines
 
 
 @pytest.mark.parametrize("text", ["0123", "yes", "1e3", "y", "NO", "0o17", ".5e3", "12:30", "~", "", "1.2.3", "0x1f"])
@@ -20,13 +19,27 @@ def test_other_text_is_plain_and_all_of_it_comes_back() -> None:
     assert list(yaml.safe_load_all(format_documents([value, value]))) == [value, value]
 
 
-def test_a_row_is_one_line_where_nobody_has_a_terminal(capsys: pytest.CaptureFixture[str]) -> None:
-    table = Table("NAME", "MESSAGE", box=None)
-    table.add_row("[b]", "long " * 100 + "end")
-    table.add_row("short", "")
-    print_table(table)
-    heading, first, second = capsys.readouterr().out.splitlines()
-    assert first.split()[0] == "[b]"
-    assert first.endswith("long end")
-    assert second.strip() == "short"
-    assert heading.split() == ["NAME", "MESSAGE"]
+@pytest.mark.parametrize("wrap_last", [True, False])
+def test_a_row_is_one_line_in_a_pipe(wrap_last: bool, capsys: pytest.CaptureFixture[str]) -> None:
+    message = "long " * 100 + "end"
+    print(format_table(("NAME", "MESSAGE"), [("[b]", message), ("short", "")], wrap_last=wrap_last))
+    assert capsys.readouterr().out.splitlines() == ["NAME   MESSAGE", f"[b]    {message}", "short"]
+
+
+def test_columns_align_after_wide_and_combining_characters() -> None:
+    table = format_table(("KEY", "N"), [("東京都", 1), ("e\u0301", 2), ("a\tb", None)])
+    assert table.splitlines() == ["KEY     N", "東京都  1", "e\u0301       2", "a\\tb    unknown"]
+
+
+def test_a_narrow_terminal_keeps_a_column_of_numbers_under_its_heading(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("sluice.cli.printing._measure_width", lambda: 10)
+    assert format_table(("TOPIC", "GAPS"), [("departures", 0)]) == "TOPIC       GAPS\ndepartures  0"
+
+
+def test_a_table_without_rows_is_empty() -> None:
+    assert format_table(("NAME",), []) == ""
+
+
+def test_lines_keep_markup_and_newlines_but_no_other_control_characters(capsys: pytest.CaptureFixture[str]) -> None:
+    print_lines("[/b] :bank:\n\x1b[2J", "next")
+    assert capsys.readouterr().out == "[/b] :bank:\n\\u001b[2J\nnext\n"

@@ -26,7 +26,7 @@ def test_the_doctor_says_what_is_missing_and_notices_an_upgrade_of_kafka():
         simulation.wait(2)
         verdicts = ask_doctor(simulation)
         assert [verdicts[name]["works"] for name in ("Topics", "Replays", "Backpressure")] == ["Yes", "No", "No"]
-        assert "  Snapshots        no       snapshots of groups need Kafka 3.1" in simulation.command(*DOCTOR).output
+        assert "Snapshots no snapshots of groups need Kafka 3.1" in " ".join(simulation.command(*DOCTOR).output.split())
         simulation.kafka.max_versions.clear()
         simulation.skip(700, looks=1)
         assert ask_doctor(simulation)["Replays"]["works"] == "Yes"

@@ -18,9 +18,10 @@ from sluice.archive.root_keys import RootKey, SecretRootKey, VaultAddress, Vault
 from sluice.archive.store import BucketAddress, open_store
 from sluice.archive.verify import verify_archive
 from sluice.cli.archive.commands import BucketFlags
-from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
+from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_output
+from sluice.cli.progress import ProgressBar
 from sluice.plan.archive.repairs import describe_repairs
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.text import format_count
@@ -105,8 +106,12 @@ def _build_root_key(flags: BucketFlags) -> RootKey:
 
 async def verify_bucket(repository: ArchiveRepository, output: str | None) -> int:
     """Check an archive, and print its defects; exit code 0 if it has none."""
-    with show_progress(f"verifying {repository.store.url}") as show:
-        found = await verify_archive(repository, lambda now: show(100 * now.commits // max(1, now.all_commits)))
+    title = f"verifying {repository.store.url}"
+    with ProgressBar() as bar:
+        bar.show(None, title)
+        found = await verify_archive(
+            repository, lambda now: bar.show(100 * now.commits // max(1, now.all_commits), title)
+        )
     result, defects = describe_verification(found), [str(finding) for finding in found.findings]
     if output is not None:
         print(format_output({**result, "defects": defects, "unlistedDefects": found.unlisted}, output))

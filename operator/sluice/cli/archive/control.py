@@ -13,14 +13,15 @@ from sluice.api.base import PAUSED_ANNOTATION, Condition, ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive
 from sluice.api.reasons import Reason
-from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
+from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
-from sluice.cli.printing import format_duration, format_output
+from sluice.cli.printing import format_output
+from sluice.cli.progress import ProgressBar
 from sluice.kube.client import Kube
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.text import format_count
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 
 _POLL_SECONDS: Final = 1.0
 _MOST_NAMES: Final = 20
@@ -60,7 +61,7 @@ async def run_show(kube: Kube, name: str, output: str | None, namespace: str) ->
 
 def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     def date(moment: datetime) -> str:
-        return f"{format_time(moment)}, {format_duration(max(0, int((now - moment).total_seconds())))} ago"
+        return f"{format_time(moment)}, {format_duration((now - moment).total_seconds())} ago"
 
     def describe_since(since: datetime | None, flaw: str) -> str:
         if since is None:
@@ -165,9 +166,9 @@ async def follow_archive(
 ) -> Archive:
     """Read an Archive again until it ``is_done`` or the time is over, and return its last state."""
     end = time.monotonic() + seconds
-    with show_progress(title) as show:
+    with ProgressBar() as bar:
         while not is_done(archive) and time.monotonic() < end:
-            show(find_percent(archive))
+            bar.show(find_percent(archive), title)
             await asyncio.sleep(_POLL_SECONDS)
             archive = await get_resource(kube, "Archive", archive.namespace, archive.name)
     return archive

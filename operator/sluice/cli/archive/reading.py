@@ -11,8 +11,6 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple
 
-from rich.table import Table
-
 from sluice.api.duration import milliseconds
 from sluice.archive.catalog import MAX_OFFSET, OffsetRanges, PartitionExtent
 from sluice.archive.errors import DamagedArchiveError
@@ -24,7 +22,7 @@ from sluice.cli.archive.bucket import BucketWork
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.browse.record_output import RecordPrinter, format_entry
 from sluice.cli.kubectl_flags import fail
-from sluice.cli.printing import print_table
+from sluice.cli.printing import format_table, join_sections
 from sluice.kafka.records.records import Record
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.archive.health import GAP_CAUSES
@@ -89,7 +87,7 @@ def _write_time(time_ms: int) -> str:
 
 async def _list_topics(repository: ArchiveRepository, output: str | None) -> int:
     catalog = repository.catalog
-    table = Table("TOPIC", "ID", "TIMELINE", "PARTITIONS", "RECORDS", "SIZE", "FROM", "TO", "GAPS", box=None)
+    rows = []
     for topic in await catalog.topics():
         extents = await catalog.extents(topic.topic_id)
         if output:
@@ -101,12 +99,12 @@ async def _list_topics(repository: ArchiveRepository, output: str | None) -> int
         times = [at for e in extents.values() for at in (e.min_ms, e.max_ms) if at >= 0] or [-1]
         amounts = str(topic.timeline), str(topic.partitions), f"{records:,}", format_bytes(size)
         gaps = str(sum(len(extent.gaps) for extent in extents.values()))
-        table.add_row(topic.name, topic.topic_id, *amounts, _write_time(min(times)), _write_time(max(times)), gaps)
+        rows.append((topic.name, topic.topic_id, *amounts, _write_time(min(times)), _write_time(max(times)), gaps))
     if not output:
-        print_table(table)
+        table = format_table(("TOPIC", "ID", "TIMELINE", "PARTITIONS", "RECORDS", "SIZE", "FROM", "TO", "GAPS"), rows)
         commit = await catalog.find_point()
         newest = _write_time(commit.point.time_ms) if commit and commit.point else "none"
-        print(f"\nArchive {repository.identity.archive_id}. Newest restore point: {newest}")
+        print(join_sections(table, f"Archive {repository.identity.archive_id}. Newest restore point: {newest}"))
     return 0
 
 

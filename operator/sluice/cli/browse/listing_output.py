@@ -8,7 +8,7 @@ from dataclasses import replace
 from sluice.browse.listings import describe_topic, list_groups, list_topics
 from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.printing import format_fields, format_rows, join_sections
+from sluice.cli.printing import format_fields, format_table, join_sections
 from sluice.plan.browse.group_views import GroupListing, GroupRow, TopicLag
 from sluice.plan.browse.object_views import ObjectSummary
 from sluice.plan.browse.topic_views import TopicDetails, TopicListing, TopicRow
@@ -28,7 +28,8 @@ def run_topic_list(flags: AccessFlags, output: str | None, *, watch: bool, inter
             (t.name, t.partitions, t.replicas, _number(t.offsets), _size(t.bytes), _name(t.object), _list_faults(t))
             for t in listing.topics
         )
-        return format_rows(("TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "SIZE", "OBJECT", "TROUBLE"), rows)
+        headings = ("TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "SIZE", "OBJECT", "TROUBLE")
+        return format_table(headings, rows, wrap_last=True)
 
     return run_listing(flags, None, read, draw, output, watch=watch)
 
@@ -84,10 +85,10 @@ def _format_topic(details: TopicDetails) -> str:
     access = ((one.principal, one.user or "-", _hosts(one.read), _hosts(one.write)) for one in details.access)
     return join_sections(
         format_fields(fields),
-        format_rows(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
-        format_rows(("SETTING", "SOURCE", "VALUE"), settings),
+        format_table(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
+        format_table(("SETTING", "SOURCE", "VALUE"), settings, wrap_last=True),
         format_groups(details.groups, topic.name) or "No group is known to read it.",
-        format_rows(("PRINCIPAL", "USER", "READ", "WRITE"), access)
+        format_table(("PRINCIPAL", "USER", "READ", "WRITE"), access, wrap_last=True)
         or "No ACL is known that lets a user read or write it.",
     )
 
@@ -106,7 +107,7 @@ def format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
         )
         for group in groups
     )
-    return format_rows(("GROUP", "STATE", "MEMBERS", "LAG", "DEAD LETTERS", "OBJECT", "TROUBLE"), rows)
+    return format_table(("GROUP", "STATE", "MEMBERS", "LAG", "DEAD LETTERS", "OBJECT", "TROUBLE"), rows, wrap_last=True)
 
 
 def _note_hidden(count: int, shown: tuple[object, ...], noun: str) -> tuple[str, ...]:

@@ -10,11 +10,11 @@ from sluice.api.objects import InvalidSpecError
 from sluice.cli.browse.live import keep_live
 from sluice.cli.kubectl_flags import describe_bad_name, fail
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
-from sluice.cli.printing import format_duration, format_fields, format_output, format_rows, join_sections
+from sluice.cli.printing import format_fields, format_output, format_table, join_sections
 from sluice.kube.client import Kube
 from sluice.plan.browse.user_view import UserDetails, detail_user
 from sluice.plan.text import format_bytes, join_some
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 
 
 @with_kubernetes
@@ -56,7 +56,9 @@ def _format_users(users: list[UserDetails], now: datetime) -> str:
         )
         for user in users
     )
-    return format_rows(("USER", "CLUSTER", "AUTHENTICATION", "LOGIN AGE", "WRITE LIMIT", "TROUBLE"), rows)
+    return format_table(
+        ("USER", "CLUSTER", "AUTHENTICATION", "LOGIN AGE", "WRITE LIMIT", "TROUBLE"), rows, wrap_last=True
+    )
 
 
 def _format_user(user: UserDetails, now: datetime) -> str:
@@ -89,8 +91,9 @@ def _format_user(user: UserDetails, now: datetime) -> str:
     )
     return join_sections(
         format_fields(fields),
-        format_rows(("LOGIN", "STATE", "FOR", "UNTIL", "USE"), _list_logins(user, now)),
-        format_rows(("PERMISSION", "RESOURCE", "NAME", "HOST", "OPERATIONS"), rights) or "It has no ACLs.",
+        format_table(("LOGIN", "STATE", "FOR", "UNTIL", "USE"), _list_logins(user, now), wrap_last=True),
+        format_table(("PERMISSION", "RESOURCE", "NAME", "HOST", "OPERATIONS"), rights, wrap_last=True)
+        or "It has no ACLs.",
     )
 
 
@@ -108,8 +111,9 @@ def _list_logins(user: UserDetails, now: datetime) -> Iterator[tuple[str, ...]]:
 
 
 def _age(since: datetime, now: datetime) -> str:
+    """An age in whole minutes. With seconds, ``-w`` would append a new view to a pipe every time that it looks."""
     minutes = int((now - since).total_seconds()) // 60
-    return format_duration(minutes * 60) if minutes > 0 else "<1 min"
+    return format_duration(minutes * 60) if minutes > 0 else "<1m"
 
 
 def _rate(bytes_per_second: int | None) -> str | None:

@@ -15,10 +15,9 @@ from rich.segment import SegmentLines
 from rich.text import Text
 
 from sluice.browse.session import BrowseError
-from sluice.cli.printing import make_console
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import KubeError
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 
 INTERVAL_SECONDS: Final = 2.0
 PATIENCE_SECONDS: Final = 10.0
@@ -48,7 +47,7 @@ async def keep_live(
             reading = asyncio.ensure_future(render())
             try:
                 if not (await asyncio.wait([reading], timeout=PATIENCE_SECONDS))[0]:
-                    draw(view, read_at, f"no answer for {PATIENCE_SECONDS:g} s")
+                    draw(view, read_at, f"no answer for {format_duration(PATIENCE_SECONDS)}")
                 view, read_at = await reading, format_time(datetime.now(UTC))
             except (BrowseError, KafkaError, KubeError) as error:
                 draw(view, read_at, " ".join(str(error).split()))
@@ -57,6 +56,11 @@ async def keep_live(
             finally:
                 reading.cancel()
                 await asyncio.gather(reading, return_exceptions=True)
+
+
+def make_console() -> Console:
+    """A console for standard output that doesn't read users' text, such as ``[b]`` or ``:bank:``, as markup."""
+    return Console(markup=False, emoji=False, highlight=False)
 
 
 def _describe_stale(read_at: str, cause: str) -> str:

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import shlex
 import sys
-import time
 from contextlib import aclosing
 from dataclasses import dataclass, replace
-from typing import Final
 
 import typer
 
@@ -22,14 +19,12 @@ from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.record_output import RecordPrinter
 from sluice.cli.kubectl_flags import fail, list_place_flags
+from sluice.cli.progress import ProgressBar
 from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.search_progress import OTHER_SCHEMAS, SearchProgress, list_replay_flags, parse_unevaluated
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
-
-_BAR_WIDTH: Final = 20
-_REDRAW_SECONDS: Final = 0.1
 
 
 @dataclass(frozen=True)
@@ -45,30 +40,6 @@ class SearchRequest:
     count: bool
     output: str | None
     unevaluated: str | None = None
-
-
-class SearchBar:
-    """A progress bar in the last line of a terminal; nothing elsewhere."""
-
-    def __init__(self) -> None:
-        self._due = 0.0 if sys.stderr.isatty() else float("inf")
-        self._width = 0
-
-    def draw(self, progress: SearchProgress) -> None:
-        """Draw the bar, unless it was drawn a moment ago."""
-        if time.monotonic() >= self._due:
-            self._due = time.monotonic() + _REDRAW_SECONDS
-            filled = "#" * (progress.read * _BAR_WIDTH // max(1, progress.offsets))
-            columns = os.get_terminal_size(sys.stderr.fileno()).columns or 80
-            line = f"[{filled:.<{_BAR_WIDTH}}] {progress.describe()}"[: columns - 1]
-            typer.echo(f"\r{line:<{self._width}}", err=True, nl=False)
-            self._width = len(line)
-
-    def clear(self) -> None:
-        """Make room for other lines."""
-        if self._width:
-            typer.echo(f"\r{'':<{self._width}}\r", err=True, nl=False)
-            self._width = 0
 
 
 def run_search(request: SearchRequest, flags: AccessFlags) -> int:
@@ -94,7 +65,7 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         selection = await context.resolve_selection(request.selection)
         if unseen := selection.describe_unseen_text(schemas.value):
             found = found.with_note(unseen)
-        decoder, printer, bar = RecordDecoder(schemas), RecordPrinter(request.output), SearchBar()
+        decoder, printer, bar = RecordDecoder(schemas), RecordPrinter(request.output), ProgressBar()
         progress = SearchProgress(found.offsets)
         steps = search_topic(
             session,
@@ -114,7 +85,7 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
                         if sys.stdout.isatty():
                             bar.clear()
                         printer.print(map(decoder.decode, step.records))
-                    bar.draw(progress)
+                    bar.show(progress.percent, progress.describe())
         except BaseException as error:
             bar.clear()
             if not isinstance(error, BrokenPipeError) and (progress.read or not isinstance(error, BrowseError)):

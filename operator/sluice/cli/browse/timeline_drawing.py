@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator, Sequence
-from datetime import timedelta
 from typing import Final
 
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.timeline import DAY_MS, TimelineMark, TopicTimeline, format_edge
 from sluice.plan.text import format_count
-from sluice.plan.times import describe_duration
+from sluice.plan.times import format_duration
 
 MARGIN: Final = 10
 """Columns beside the bars: a count or a mark's kind, the axis, and the arrow of a mark behind the range."""
@@ -30,7 +29,7 @@ def draw_timeline(timeline: TopicTimeline, width: int, encoding: str) -> str:
     guess = {"sampled": "about ", "unchecked": "unchecked: "}.get(timeline.method, "")
     heading = (
         f"{timeline.topic}: {guess}{format_count(sum(counts), 'offset')} from {format_edge(edges[0])} to "
-        f"{format_edge(edges[-1])}, {describe_duration(timedelta(milliseconds=edges[1] - edges[0]))} a bar"
+        f"{format_edge(edges[-1])}, {format_duration((edges[1] - edges[0]) / 1000)} a bar"
     )
     lines = [*_wrap(heading, width), *_draw_bars(counts, scale), *_draw_axis(edges, scale)]
     for kind in dict.fromkeys(mark.kind for mark in timeline.marks):

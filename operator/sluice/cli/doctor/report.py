@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,13 +16,13 @@ from sluice.cli.doctor.bundle import SupportBundle
 from sluice.cli.doctor.collect import DoctorCollector
 from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import current_namespace, find_namesake, open_kubernetes
-from sluice.cli.printing import format_output
+from sluice.cli.printing import format_output, format_table
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.doctor.cluster_checks import diagnose_cluster, point_to_namesake
 from sluice.plan.doctor.finding import DoctorFinding, Severity, is_healthy, sort_findings
 from sluice.plan.doctor.webhook import diagnose_webhook, make_guarded_topic
-from sluice.plan.times import format_time
+from sluice.plan.times import format_duration, format_time
 
 _STYLE: Final = {
     Severity.CRITICAL: typer.colors.BRIGHT_RED,
@@ -53,8 +53,9 @@ async def _run(key: Key, output: str | None, bundle: Path | None, context: str |
             findings = sort_findings([*findings, *diagnose_webhook(key, await try_webhook(kube, key))])
         capabilities = read_capabilities(facts.cluster)
         diagnosis = diagnosis_document(key, findings, now) | ({"capabilities": capabilities} if capabilities else {})
-        text = describe_diagnosis(key, findings, now) + tabulate_capabilities(capabilities)
+        features = tabulate_capabilities(capabilities)
         if bundle is not None:
+            text = describe_diagnosis(key, findings, now) + features
             files = {"findings.txt": text, "findings.json": format_output(diagnosis, "json")}
             try:
                 await SupportBundle(kube, collector, facts).write(bundle, files, now)
@@ -66,7 +67,7 @@ async def _run(key: Key, output: str | None, bundle: Path | None, context: str |
     elif output == "yaml":
         typer.echo(yaml.safe_dump(diagnosis, sort_keys=False, allow_unicode=True), nl=False)
     else:
-        typer.echo(text)
+        typer.echo(describe_diagnosis(key, findings, now, colours=True) + features)
     return 0 if is_healthy(findings) else 1
 
 
@@ -80,15 +81,20 @@ def diagnosis_document(key: Key, findings: Sequence[DoctorFinding], now: datetim
     }
 
 
-def describe_diagnosis(key: Key, findings: Sequence[DoctorFinding], now: datetime) -> str:
-    """The doctor's findings as text for people, the worst first."""
+def describe_diagnosis(key: Key, findings: Sequence[DoctorFinding], now: datetime, *, colours: bool = False) -> str:
+    """The doctor's findings as text for people, the worst first. ``colours`` adds a terminal's escape sequences."""
     if not findings:
         return f"{key}: nothing is wrong"
     summary = "nothing is wrong, but the following is worth knowing" if is_healthy(findings) else "something is wrong"
     lines = [f"{key}: {summary}"]
     for finding in findings:
-        word = typer.style(finding.severity.label.upper(), fg=_STYLE[finding.severity], bold=True)
-        since = f", since {finding.since:%Y-%m-%d %H:%M:%S} UTC ({_age(now - finding.since)})" if finding.since else ""
+        word = finding.severity.label.upper()
+        if colours:
+            word = typer.style(word, fg=_STYLE[finding.severity], bold=True)
+        since = ""
+        if finding.since:
+            age = format_duration((now - finding.since).total_seconds())
+            since = f", since {finding.since:%Y-%m-%d %H:%M:%S} UTC ({age})"
         lines += [
             "",
             f"{word} {_format_key(finding.about)}: {finding.reason}{since}",
@@ -103,14 +109,6 @@ def _format_key(key: Key) -> str:
     return str(key) if key.namespace else f"{key.kind} {key.name}"
 
 
-def _age(span: timedelta) -> str:
-    seconds = max(0, int(span.total_seconds()))
-    for size, unit in ((86_400, "d"), (3600, "h"), (60, "min")):
-        if seconds >= size:
-            return f"{seconds // size} {unit}"
-    return f"{seconds} s"
-
-
 def read_capabilities(cluster: Body | None) -> list[Body]:
     """The features that work on an external Kafka, from the cluster's status; empty for a cluster that Sluice runs."""
     return list(((cluster or {}).get("status") or {}).get("capabilities") or ())
@@ -120,9 +118,9 @@ def tabulate_capabilities(capabilities: Sequence[Body]) -> str:
     """A paragraph to follow the findings, with a line for each feature; empty without features."""
     if not capabilities:
         return ""
-    width = max(len(feature["name"]) for feature in capabilities)
-    rows = (f"  {row['name']:<{width}}  {row['works'].lower():<7}  {row.get('message', '')}" for row in capabilities)
-    return "\n\nWhat works on this Kafka, as far as it tells without a change:\n" + "\n".join(map(str.rstrip, rows))
+    rows = ((feature["name"], feature["works"].lower(), feature.get("message", "")) for feature in capabilities)
+    table = format_table(("FEATURE", "WORKS", "MESSAGE"), rows)
+    return f"\n\nWhat works on this Kafka, as far as it tells without a change:\n{table}"
 
 
 async def try_webhook(kube: Kube, cluster: Key) -> str | None:

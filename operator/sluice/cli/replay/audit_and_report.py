@@ -17,8 +17,6 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import typer
-from rich.table import Table
-from rich.text import Text
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, parse
@@ -29,8 +27,8 @@ from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.connect import open_config_session
 from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes
-from sluice.cli.printing import format_documents, format_output, print_table
-from sluice.cli.replay.plan_output import describe_after_phase, print_lines
+from sluice.cli.printing import format_documents, format_output, format_table, print_lines
+from sluice.cli.replay.plan_output import describe_after_phase
 from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.journal.audit import TOPIC, AuditLog
 from sluice.kafka.errors import KafkaError
@@ -97,10 +95,10 @@ async def _print(facts: AsyncGenerator[Fact, None], output: str | None) -> int:
                 continue
             page.append(fact)
             if len(page) == _PAGE:
-                print_table(facts_table(page))
+                print(facts_table(page))
                 page = []
     if page:
-        print_table(facts_table(page))
+        print(facts_table(page))
     return number
 
 
@@ -111,14 +109,13 @@ def run_report(
     return asyncio.run(_report(name, identity, namespace or current_namespace(context), context, output))
 
 
-def facts_table(found: Iterable[Fact]) -> Table:
+def facts_table(found: Iterable[Fact]) -> str:
     """A table with a row for each entry of the audit log."""
-    table = Table("TIME", "OBJECT", "FACT", "PLAN", "WHAT", box=None)
+    rows = []
     for fact in found:
         entry = entry_of(fact)
-        cells = (entry.at, fact.get("job"), entry.what, fact.get("planHash") or "-", entry.text)
-        table.add_row(*(Text(str(cell)) for cell in cells))
-    return table
+        rows.append((entry.at, fact.get("job"), entry.what, fact.get("planHash") or "-", entry.text))
+    return format_table(("TIME", "OBJECT", "FACT", "PLAN", "WHAT"), rows, wrap_last=True)
 
 
 def entry_of(fact: Fact) -> TimelineEntry:

@@ -9,9 +9,6 @@ from pathlib import Path
 from typing import Final
 
 import typer
-from rich.console import Console
-from rich.table import Table
-from rich.text import Text
 
 from sluice.api.base import Condition
 from sluice.api.choices import VersionConversion
@@ -25,7 +22,7 @@ from sluice.api.replay_target import TargetSchema
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubernetes import get_resource, with_kubernetes
-from sluice.cli.printing import format_duration, format_output, print_table
+from sluice.cli.printing import format_output, format_table, print_lines
 from sluice.kube.client import Kube
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.replay.expression_report import describe_problems, selects_unevaluated
@@ -33,6 +30,7 @@ from sluice.plan.replay.planning.conversion import describe_version
 from sluice.plan.replay.planning.range_and_target_warnings import describe_unread_offsets
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
 from sluice.plan.text import format_count
+from sluice.plan.times import format_duration
 
 _CONVERSIONS: Final = {
     VersionConversion.ID: "{}, with the same payload",
@@ -99,18 +97,23 @@ def print_plan(job: ReplayJob) -> int:
     """Print a replay's plan for people; return exit code 1 if it has none yet."""
     if job.status.rewind is not None:
         print_lines(*(_reword_wait(job, line) for line in rewind_lines(job.spec.rewind.group, job.status.rewind)))
-        print_table(rewind_table(job.status.rewind))
+        _print_table(rewind_table(job.status.rewind))
         return 0
     if job.status.plan is None:
         state = f" and is {job.status.phase}" if job.status.phase in ENDED else " yet"
         print_lines(f"{job.name} has no plan{state}: {describe_after_phase(job)}")
         return 1
     print_lines(*plan_lines(describe_sources(job.spec), describe_targets(job.spec), job.status.plan, job.spec.pace))
-    print_table(plan_table(job.status.plan))
+    _print_table(plan_table(job.status.plan))
     if (expected := job.status.estimate) is not None:
         print_lines(*estimate_lines(expected, included=selects_unevaluated(job.spec)))
-        print_table(sample_table(expected))
+        _print_table(sample_table(expected))
     return 0
+
+
+def _print_table(table: str) -> None:
+    if table:  # an empty range has neither partitions nor samples
+        print(table, flush=True)
 
 
 def list_plan_warnings(job: ReplayJob) -> list[str]:
@@ -125,13 +128,6 @@ def _reword_wait(job: ReplayJob, line: str) -> str:
         return line
     waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop them"
     return re.sub("stop the members first, or set .*", waits, line)
-
-
-def print_lines(*lines: str) -> None:
-    """Print lines verbatim, without wrapping or rich's markup (``[b]``, ``:bank:``): they quote users' text."""
-    console = Console(soft_wrap=True, markup=False, emoji=False, highlight=False)
-    for line in lines:
-        console.print(line)
 
 
 def find_ready_condition(job: ReplayJob) -> Condition | None:
@@ -211,22 +207,23 @@ def migrated_lines(records: Sequence[MigratedRecord]) -> Iterator[str]:
         yield escape_controls(f"  invalid: {one.reason}" if one.after is None else f"  after:  {one.after}")
 
 
-def plan_table(found: ReplayPlan) -> Table:
+def plan_table(found: ReplayPlan) -> str:
     """A table of the offsets that a replay copies from each partition, and by which worker."""
-    several, shards = found.topics is not None, found.shards
-    table = Table(*(["TOPIC"] if several else []), "PARTITION", "START", "END", "OFFSETS", "WORKER", box=None)
-    for column in table.columns[1 if several else 0 :]:
-        column.justify = "right"
-    for partition in found.partitions:
-        table.add_row(
-            *([partition.topic] if several else []),
-            str(partition.partition),
+    shards = found.shards
+    rows = (
+        (
+            partition.topic,
+            partition.partition,
             f"{partition.start:,}",
             f"{partition.end:,}",
             f"{partition.end - partition.start:,}",
-            str(shards[partition.place]),
+            shards[partition.place],
         )
-    return table
+        for partition in found.partitions
+    )
+    headings = ("TOPIC", "PARTITION", "START", "END", "OFFSETS", "WORKER")
+    first = 1 if found.topics is None else 0  # only a replay of several topics needs the first column
+    return format_table(headings[first:], (row[first:] for row in rows))
 
 
 def estimate_lines(found: ReplayEstimate, *, included: bool = False) -> Iterator[str]:
@@ -244,19 +241,18 @@ def estimate_lines(found: ReplayEstimate, *, included: bool = False) -> Iterator
     yield from migrated_lines(found.migrated or ())
 
 
-def sample_table(found: ReplayEstimate) -> Table:
+def sample_table(found: ReplayEstimate) -> str:
     """A table of a dry run's sample records: with keys and values if it has reported them, else with their sizes."""
     full = any(shown.key is not None or shown.value is not None for shown in found.samples)
-    table = Table("RECORD", "TIME", "KEY", "VALUE", "HEADERS", box=None)
+    rows = []
     for shown in found.samples:
         time = "" if shown.timestamp is None else shown.timestamp.isoformat(timespec="milliseconds")
         sizes = [
             "none" if size is None else format_count(size, "byte") for size in (shown.key_bytes, shown.value_bytes)
         ]
         contents = list(map(_show_content, (shown.key, shown.value), sizes)) if full else sizes
-        cells = (f"{shown.topic}/{shown.partition}/{shown.offset}", time, *contents, ", ".join(shown.headers))
-        table.add_row(*(Text(escape_controls(cell)) for cell in cells))
-    return table
+        rows.append((f"{shown.topic}/{shown.partition}/{shown.offset}", time, *contents, ", ".join(shown.headers)))
+    return format_table(("RECORD", "TIME", "KEY", "VALUE", "HEADERS"), rows)
 
 
 def _show_content(text: str | None, size: str) -> str:
@@ -277,21 +273,19 @@ def rewind_lines(group: str, found: RewindStatus) -> Iterator[str]:
         yield f"warning: {warning}"
 
 
-def rewind_table(found: RewindStatus) -> Table:
+def rewind_table(found: RewindStatus) -> str:
     """A table of a Rewind's old and new offset in each partition."""
-    table = Table("TOPIC", "PARTITION", "FROM", "TO", "OFFSETS", box=None)
-    for column in table.columns[1:]:
-        column.justify = "right"
-    for way in found.positions:
-        before = way.from_
-        table.add_row(
-            way.topic,
-            str(way.partition),
-            "none" if before is None else f"{before:,}",
-            f"{way.to:,}",
-            "" if before is None else f"{way.to - before:+,}",
+    rows = (
+        (
+            position.topic,
+            position.partition,
+            "none" if position.from_ is None else f"{position.from_:,}",
+            f"{position.to:,}",
+            "" if position.from_ is None else f"{position.to - position.from_:+,}",
         )
-    return table
+        for position in found.positions
+    )
+    return format_table(("TOPIC", "PARTITION", "FROM", "TO", "OFFSETS"), rows)
 
 
 @with_kubernetes

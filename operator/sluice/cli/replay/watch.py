@@ -1,24 +1,25 @@
-"""``sluice replay watch``: follow a replay to its end, with a bar in a terminal, and in lines where output is piped."""
+"""``sluice replay watch``: follow a replay, with its progress on standard error and its result on standard output."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
 from typing import Final
 
-from rich.console import Console, RenderableType
-from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
-from rich.text import Text
+import typer
 
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
 from sluice.cli.kubernetes import get_resource, with_kubernetes
-from sluice.cli.replay.plan_output import describe_after_phase, describe_ready, find_ready_condition, print_lines
+from sluice.cli.printing import print_lines
+from sluice.cli.progress import ProgressBar
+from sluice.cli.replay.plan_output import describe_after_phase, find_ready_condition
 from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.kube.client import Kube
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.replay.control import ControlAct, apply_control_tokens, wanted_state
 from sluice.plan.replay.expression_report import count_unmatched, selects_unevaluated
 from sluice.plan.text import format_count
+from sluice.plan.times import format_duration
 
 _POLL_SECONDS: Final = 1.0
 """Seconds between two reads of the ReplayJob; the operator writes progress at most every two seconds."""
@@ -75,61 +76,48 @@ def describe_ending(job: ReplayJob) -> str:
         )
         text += "".join(f", {number:,} {why}" for number, why in left_out if number)
     if status.start_time and status.completion_time:
-        text += f" in {(status.completion_time - status.start_time).total_seconds():.0f} s"
+        text += f" in {format_duration((status.completion_time - status.start_time).total_seconds())}"
     if find_ready_condition(job) is None and status.phase in _COMPLETED:
         return text
     return f"{text} ({describe_after_phase(job)})"
 
 
-class ProgressLines:
-    """Prints a replay's progress without a terminal: a line for each new phase, reason or tenth of the range."""
+class ReplayProgressView:
+    """Shows a replay's progress: a line for each new phase or reason, and in a terminal a bar below these lines.
 
-    def __init__(self) -> None:
+    Messages are printed as lines because the bar cuts long text, and a message ends with what the user should do.
+    """
+
+    def __init__(self, bar: ProgressBar) -> None:
+        self._bar = bar
         self._last_state: tuple[object, ...] = ()
 
     def show(self, job: ReplayJob) -> None:
-        """Print a line if the replay's state has changed. The final message is left to `describe_ending`."""
-        now, ready = job.status.progress, find_ready_condition(job)
-        if is_replay_over(job):
-            return
-        state = (job.status.phase, ready and ready.reason, now and now.percent // 10, now and now.holding)
-        if state != self._last_state:
+        """Print a line if the replay's state has changed, and update the bar."""
+        progress, phase = job.status.progress, job.status.phase.value if job.status.phase else "Pending"
+        if (state := self._read_state(job)) != self._last_state:
             self._last_state = state
-            phase = job.status.phase.value if job.status.phase else "Pending"
-            how_far = f"{now.percent} %, {describe_progress(job)}" if now is not None else describe_after_phase(job)
-            if now is not None and ready is not None and job.status.phase is ReplayPhase.SUSPENDED:
-                how_far = f"{now.percent} %: {ready.message}"
-            print_lines(f"{job.name}: {phase}, {how_far}")
+            self._bar.clear()
+            typer.echo(escape_controls(f"{job.name}: {phase}, {_describe_state(job)}"), err=True)
+        self._bar.show(progress.percent if progress else None, describe_progress(job) or phase)
+
+    def _read_state(self, job: ReplayJob) -> tuple[object, ...]:
+        """The values whose change is worth a new line."""
+        progress, ready = job.status.progress, find_ready_condition(job)
+        state = (job.status.phase, ready and ready.reason, progress and progress.holding)
+        if not self._bar.is_visible:  # a line for each tenth of the range stands in for the bar
+            return (*state, progress and progress.percent // 10)
+        is_waiting = progress is None or job.status.phase is ReplayPhase.SUSPENDED
+        return (*state, ready.message if ready and is_waiting else None)
 
 
-class ProgressBar(Progress):
-    """Shows a replay's progress in a terminal: a bar, with the replay's message below it."""
-
-    def __init__(self, name: str, console: Console | None = None) -> None:
-        self._caption = ""
-        super().__init__(
-            TextColumn("{task.description}", markup=False),
-            BarColumn(),
-            TextColumn("{task.percentage:>3.0f} %"),
-            TimeElapsedColumn(),
-            console=console,
-        )
-        self._task = self.add_task(name, total=None)
-
-    def show(self, job: ReplayJob) -> None:
-        """Update the bar and its caption from the ReplayJob's status."""
-        now = job.status.progress
-        caption = describe_ready(job) if now is None else describe_progress(job)
-        self._caption = "" if is_replay_over(job) else caption  # `describe_ending` follows
-        if now is not None:
-            self.update(self._task, total=100, completed=now.percent)
-        self.refresh()
-
-    def get_renderables(self) -> Iterable[RenderableType]:
-        """The bar and its caption. The caption is wrapped, never cut, since messages end with the remedy."""
-        yield from super().get_renderables()
-        if self._caption:
-            yield Text(self._caption, overflow="fold")
+def _describe_state(job: ReplayJob) -> str:
+    progress, ready = job.status.progress, find_ready_condition(job)
+    if progress is None:
+        return describe_after_phase(job)
+    if ready is not None and job.status.phase is ReplayPhase.SUSPENDED:
+        return f"{progress.percent} %: {ready.message}"
+    return f"{progress.percent} %, {describe_progress(job)}"
 
 
 def describe_progress(job: ReplayJob) -> str:
@@ -144,21 +132,16 @@ def describe_progress(job: ReplayJob) -> str:
     if now.holding is not None:
         return f"{records}, holding: {now.holding}"
     rate = f", {now.records_per_second:,}/s" if now.percent < 100 else ""
-    return records + rate + (f", {now.seconds_left} s left" if now.seconds_left else "")
+    return records + rate + (f", {format_duration(now.seconds_left)} left" if now.seconds_left else "")
 
 
 @with_kubernetes
 async def _watch(kube: Kube, name: str, namespace: str) -> ReplayJob:
-    if not Console().is_terminal:
-        return await _follow(kube, namespace, name, ProgressLines())
-    with ProgressBar(name) as bar:
-        return await _follow(kube, namespace, name, bar)
-
-
-async def _follow(kube: Kube, namespace: str, name: str, view: ProgressLines | ProgressBar) -> ReplayJob:
-    while True:
-        job: ReplayJob = await get_resource(kube, "ReplayJob", namespace, name)
-        view.show(job)
-        if is_replay_over(job):
-            return job
-        await asyncio.sleep(_POLL_SECONDS)
+    with ProgressBar() as bar:
+        view = ReplayProgressView(bar)
+        while True:
+            job: ReplayJob = await get_resource(kube, "ReplayJob", namespace, name)
+            if is_replay_over(job):
+                return job
+            view.show(job)
+            await asyncio.sleep(_POLL_SECONDS)

@@ -53,10 +53,14 @@ class SearchProgress:
         """Whether every record of the range was judged."""
         return self.ended == "EndOfRange" and not (self.deleted or self.unjudged or self.pinned or self.expired)
 
+    @property
+    def percent(self) -> int:
+        """The share of the range that was read."""
+        return self.read * 100 // self.offsets if self.offsets else 100
+
     def describe(self) -> str:
         """The number of matches, and how much of the range was read."""
-        share = self.read * 100 // self.offsets if self.offsets else 100
-        read = f"read {self.read:,} of {format_count(self.offsets, 'offset')} in the range ({share}%)"
+        read = f"read {self.read:,} of {format_count(self.offsets, 'offset')} in the range ({self.percent}%)"
         return f"found {format_count(self.matches, 'record')}; {read if self.offsets else 'the range is empty'}"
 
     def widen_times(self, more: tuple[int, ...]) -> tuple[int, ...]:

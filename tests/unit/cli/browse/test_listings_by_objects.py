@@ -100,7 +100,7 @@ def test_status_gives_up_on_a_silent_kafka_and_keeps_its_exit_code(shop, monkeyp
     monkeypatch.setattr("sluice.browse.listings_groups.read_group_facts", lambda *_, **__: asyncio.Event().wait())
     shown = look(shop, "status")
     assert (shown.exit_code, last_row(shown)[3]) == (0, "unknown")
-    assert "didn't answer within 5 s" in shown.stderr
+    assert "didn't answer within 5s" in shown.stderr
 
 
 def test_status_shows_the_kinds_that_may_be_listed_and_isnt_green(shop):
@@ -175,7 +175,7 @@ def test_a_user_shows_who_still_uses_a_former_login_and_its_present_limit():
     }
     now = datetime(2026, 12, 3, 4, tzinfo=UTC)
     lines = [" ".join(line.split()) for line in _format_user(detail_user(body, now), now).splitlines()]
-    assert "app~1 replaced 2 d 4 h - in use, from 10.0.0.7" in lines
+    assert "app~1 replaced 2d4h - in use, from 10.0.0.7" in lines
     assert "Slowed: writes are limited to 2KiB/s on each broker now" in lines
     assert "Limits: writes 1MiB/s, on each broker" in lines
 

@@ -82,9 +82,9 @@ async def test_a_terminal_keeps_the_last_view_and_counts_the_lines_that_dont_fit
 
 def test_a_long_message_goes_beneath_its_row_in_a_terminal_only(monkeypatch):
     rows = [("orders", None, "word " * 30 + "\x1b[2J"), ("billing", 0, "")]
-    assert len(printing.format_rows(("NAME", "LAG", "MESSAGE"), rows).splitlines()) == 3
+    assert len(printing.format_table(("NAME", "LAG", "MESSAGE"), rows, wrap_last=True).splitlines()) == 3
     monkeypatch.setattr(printing, "_measure_width", lambda: 40)
-    lines = printing.format_rows(("NAME", "LAG", "MESSAGE"), rows).splitlines()
+    lines = printing.format_table(("NAME", "LAG", "MESSAGE"), rows, wrap_last=True).splitlines()
     assert max(map(len, lines)) <= 40
     assert (lines[1], lines[-1]) == ("orders   unknown", "billing  0")
     assert lines[-2].endswith(r"\u001b[2J")

@@ -126,7 +126,7 @@ def test_people_read_what_is_wrong_since_when_and_what_to_do() -> None:
     )
     text = describe_diagnosis(KEY, [one], NOW)
     assert text.startswith("MessagingCluster demo/kafka: something is wrong\n")
-    assert "Node m: NodeNotReady, since 2026-11-25 09:00:00 UTC (3 h)" in text
+    assert "\nERROR Node m: NodeNotReady, since 2026-11-25 09:00:00 UTC (3h)" in text
     assert "  next:   kubectl describe" in text
     assert describe_diagnosis(KEY, [], NOW) == "MessagingCluster demo/kafka: nothing is wrong"
 

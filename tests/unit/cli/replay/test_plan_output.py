@@ -54,7 +54,8 @@ def test_the_plan_names_the_range_and_its_warnings() -> None:
     assert lines[1] == "records with a timestamp from 2013-02-01T05:00:00+00:00 to before 2013-03-01T05:00:00+00:00"
     assert lines[2] == "at most 1,500 records (1,500 offsets in 2 partitions)"
     assert lines[3] == "warning: the target is read by a group"
-    assert plan_output.plan_table(found).row_count == 2
+    heading, *rows = plan_output.plan_table(found).splitlines()
+    assert (heading.split(), len(rows)) == (["PARTITION", "START", "END", "OFFSETS", "WORKER"], 2)
 
 
 def test_the_plan_says_by_which_schemas_values_go() -> None:
@@ -77,12 +78,12 @@ def test_the_plan_of_several_topics_counts_each_and_says_who_has_what_now() -> N
     assert found is not None
     lines = list(plan_output.plan_lines("orders, payments", "again, paid-again", found))
     assert lines[3:5] == ["  1,000 of orders, to again", "  500 of payments, to paid-again"]
-    first, *_, last = plan_output.plan_table(found).columns
-    assert [list(first.cells), list(last.cells)] == [["orders", "payments"], ["0", "1"]]
+    rows = [line.split() for line in plan_output.plan_table(found).splitlines()]
+    assert [(row[0], row[-1]) for row in rows] == [("TOPIC", "WORKER"), ("orders", "0"), ("payments", "1")]
 
 
 @pytest.mark.parametrize(
-    ("seconds", "told"), [(1, "in under a minute"), (100, "in about 2 min"), (12_000, "in about 3 h 20 min")]
+    ("seconds", "told"), [(1, "in under a minute"), (100, "in about 2m"), (12_000, "in about 3h20m")]
 )
 def test_an_estimate_has_the_start_of_the_workers_in_it(seconds: int, told: str) -> None:
     expected = ReplayEstimate(records=10, bytes=100, seconds=seconds, looked_at=5)
@@ -157,13 +158,10 @@ def test_the_plan_of_a_rewind_says_who_moves_and_how_far() -> None:
         "the former positions are kept as snapshot:back-20261101t100000z",
         "warning: departures-1 go ahead: 7 offsets will never be consumed",
     ]
-    columns = plan_output.rewind_table(found).columns
-    assert [list(column.cells) for column in columns] == [
-        ["departures", "departures"],
-        ["0", "1"],
-        ["1,500", "none"],
-        ["500", "7"],
-        ["-1,000", ""],
+    assert plan_output.rewind_table(found).splitlines() == [
+        "TOPIC       PARTITION  FROM   TO   OFFSETS",
+        "departures  0          1,500  500  -1,000",
+        "departures  1          none   7",
     ]
 
 
@@ -195,4 +193,4 @@ def test_objects_are_printed_for_programs_as_kubectl_does(
 def test_a_sample_shows_binary_contents_by_their_size_and_lets_no_control_character_reach_the_terminal():
     sample = {"topic": "a", "partition": 0, "offset": 0, "key": "k\x1b[2J", "value": "\x02\ufffd", "valueBytes": 2}
     table = plan_output.sample_table(ReplayEstimate.model_construct(samples=[SampleRecord.model_validate(sample)]))
-    assert [str(cell) for column in table.columns[2:4] for cell in column.cells] == ["k\\u001b[2J", "2 bytes"]
+    assert table.endswith("  k\\u001b[2J  2 bytes")

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import io
 import shlex
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
-from rich.console import Console
 
 from sluice.api.objects import ReplayJob, parse
 from sluice.cli.replay import watch as replay_watch
 from sluice.cli.replay.plan_output import print_plan
 from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.cli.replay.watch import (
-    ProgressBar,
     describe_ending,
     describe_progress,
     has_succeeded,
@@ -24,6 +21,7 @@ from sluice.cli.replay.watch import (
     is_replay_over,
 )
 from sluice.plan.replay.control import ControlAct, token_digest
+from tests.unit.cli.pseudo_terminal import open_terminal
 
 REWIND = {"mode": "Rewind", "rewind": {"group": "board", "to": {"at": "Earliest"}}}
 NO_CLUSTER = "MessagingCluster n/demo doesn't exist: create it, or delete this object and apply it again"
@@ -76,7 +74,7 @@ def test_a_completed_replay_says_how_much_and_how_long() -> None:
         completionTime="2026-11-01T10:00:07Z",
         progress={"offsetsDone": 9, "percent": 100, "records": 24951, "bytes": 1000000, "recordsPerSecond": 0},
     )
-    assert describe_ending(ended) == "february: Completed, 24,951 records, 1,000,000 bytes in 7 s"
+    assert describe_ending(ended) == "february: Completed, 24,951 records, 1,000,000 bytes in 7s"
     assert has_succeeded(ended)
 
 
@@ -89,7 +87,7 @@ def test_a_completed_replay_that_came_to_less_says_what_its_condition_says() -> 
 @pytest.mark.parametrize(
     ("phase", "more", "expected"),
     [
-        ("Running", {"secondsLeft": 9}, "1,200 records, 400/s, 9 s left"),
+        ("Running", {"secondsLeft": 9}, "1,200 records, 400/s, 9s left"),
         ("Running", {}, "1,200 records, 400/s"),
         ("Running", {"holding": "group billing is behind"}, "1,200 records, holding: group billing is behind"),
         ("Suspended", {}, "1,200 records, suspended"),
@@ -105,17 +103,18 @@ def test_piped_output_has_a_line_for_each_change_of_phase_reason_or_tenth(
     waits = job(phase="Pending", **ready("ClusterNotFound", NO_CLUSTER))
     runs = [job(phase="Running", **moved(percent)) for percent in (11, 12, 19, 20)]
     assert watch(monkeypatch, waits, waits, *runs, job(phase="Completed", **moved(100))) == 0
-    lines = capsys.readouterr().out.splitlines()
+    printed = capsys.readouterr()
+    lines = printed.err.splitlines()
     assert lines[0] == f"february: Pending, ClusterNotFound: {NO_CLUSTER}"
-    assert [line.split(",")[1] for line in lines[1:3]] == [" 11 %", " 20 %"]
-    assert lines[3:] == ["february: Completed, 1,200 records, 1 byte"]
+    assert [line.split(",")[1] for line in lines[1:]] == [" 11 %", " 20 %"]
+    assert printed.out == "february: Completed, 1,200 records, 1 byte\n"
 
 
 def test_a_long_message_of_the_end_is_not_printed_twice(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert watch(monkeypatch, job(phase="Refused", **ready("Refused", "the target is compacted"))) == 1
-    assert capsys.readouterr().out.count("the target is compacted") == 1
+    assert "".join(capsys.readouterr()).count("the target is compacted") == 1
 
 
 def test_a_suspended_replay_says_what_it_waits_for() -> None:
@@ -123,19 +122,21 @@ def test_a_suspended_replay_says_what_it_waits_for() -> None:
     assert describe_progress(rests) == "1,200 records, suspended: it waits for kubectl sluice replay resume it"
 
 
-def test_a_narrow_terminal_shows_the_whole_message() -> None:
-    screen = Console(file=io.StringIO(), width=40, force_terminal=True, color_system=None)
-    bar = ProgressBar("february", screen)
-    bar.show(job(phase="Pending", **ready("ClusterNotFound", NO_CLUSTER)))
-    with screen.capture() as shown:
-        screen.print(bar)
-    assert f"ClusterNotFound: {NO_CLUSTER}" in " ".join(shown.get().split())
+def test_a_narrow_terminal_shows_each_whole_message_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    messages = (NO_CLUSTER, NO_CLUSTER, "another message")
+    waits = [job(phase="Pending", **ready("ClusterNotFound", message)) for message in messages]
+    with open_terminal(columns=40) as screen:
+        watch(monkeypatch, *waits, job(phase="Cancelled"))
+    assert screen.getvalue().count(f"ClusterNotFound: {NO_CLUSTER}") == 1
+    assert "ClusterNotFound: another message" in screen.getvalue()
 
 
-def test_the_bar_is_where_the_replay_is() -> None:
-    bar = ProgressBar("february", Console(file=io.StringIO()))
-    bar.show(job(phase="Running", **moved(40)))
-    assert bar.tasks[0].percentage == 40
+def test_a_terminal_gets_a_bar_instead_of_a_line_for_each_tenth(monkeypatch: pytest.MonkeyPatch) -> None:
+    runs = [job(phase="Running", **moved(percent)) for percent in (10, 40)]
+    with open_terminal() as screen:
+        watch(monkeypatch, *runs, job(phase="Completed", **moved(100)))
+    assert screen.getvalue().count("february: Running") == 1
+    assert "\r[########............] 40%  0s  1,200 records, 400/s" in screen.getvalue()
 
 
 def test_a_refused_replay_says_why_as_people_wrote_it_and_fails(
@@ -180,13 +181,14 @@ def test_how_a_rewind_ended_is_what_its_condition_says() -> None:
     assert describe_ending(job(REWIND, phase="Completed", **ready("Completed", "m"))) == "february: Completed (m)"
 
 
-def test_a_reason_that_repeats_the_phase_is_left_out(capsys: pytest.CaptureFixture[str]) -> None:
-    replay_watch.ProgressLines().show(job(phase="AwaitingApproval", **ready("AwaitingApproval", "it needs 1 approval")))
+def test_a_reason_that_repeats_the_phase_is_left_out(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    waits = job(phase="AwaitingApproval", **ready("AwaitingApproval", "it needs 1 approval"))
+    watch(monkeypatch, waits, job(phase="Cancelled"))
+    assert capsys.readouterr().err == "february: AwaitingApproval, it needs 1 approval\n"
     print_plan(job(phase="Refused", **ready("Refused", "the target is compacted")))
-    assert capsys.readouterr().out.splitlines() == [
-        "february: AwaitingApproval, it needs 1 approval",
-        "february has no plan and is Refused: the target is compacted",
-    ]
+    assert capsys.readouterr().out == "february has no plan and is Refused: the target is compacted\n"
 
 
 def unevaluated(source: dict[str, Any], select: dict[str, Any], **plan: Any) -> ReplayJob:
