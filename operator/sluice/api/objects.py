@@ -10,7 +10,16 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from pydantic import ValidationError
 
-from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, ConditionType, Model, Status, problems
+from sluice.api.base import (
+    API_VERSION,
+    PAUSED_ANNOTATION,
+    ClusterReference,
+    Condition,
+    ConditionType,
+    Model,
+    Status,
+    problems,
+)
 from sluice.api.kind import Kind
 from sluice.api.reading import read, read_what_is_known, unknown_fields
 
@@ -144,6 +153,17 @@ Archive = Resource["ArchiveSpec", "ArchiveStatus"]
 def is_paused(body: Mapping[str, Any]) -> bool:
     """Whether an unparsed object has the annotation that suspends its reconciliation."""
     return (body["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true"
+
+
+def find_condition(resource: AnyResource, type_: ConditionType) -> Condition | None:
+    """The object's condition of this type, or None if its status has none."""
+    return next((condition for condition in resource.status.conditions if condition.type == type_), None)
+
+
+def has_true_condition(resource: AnyResource, type_: ConditionType) -> bool:
+    """Whether the object's condition of this type is true."""
+    condition = find_condition(resource, type_)
+    return condition is not None and condition.status == "True"
 
 
 def ready_condition(body: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -11,7 +11,7 @@ import typer
 
 from sluice.api.base import PAUSED_ANNOTATION, ConditionType
 from sluice.api.certificates import NOUNS, KeysStatus, Subject
-from sluice.api.objects import Cluster
+from sluice.api.objects import Cluster, find_condition
 from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.kube.client import Kube
@@ -94,7 +94,7 @@ def _describe_unconfirmed(cluster: Cluster, subject: Subject, value: str, second
     if status.of(subject).request == value:
         why = _describe_state(status, subject)
     else:
-        ready = [entry.message for entry in cluster.status.conditions if entry.type == ConditionType.READY]
-        says = f". The cluster's condition Ready says: {ready[0]}" if ready else ""
+        ready = find_condition(cluster, ConditionType.READY)
+        says = f". The cluster's condition Ready says: {ready.message}" if ready else ""
         why = f"Sluice hasn't begun to replace {NOUNS[subject]}. Check that the operator runs{says}"
     return f"not complete within {format_duration(seconds)}. The request stays. {why}"

@@ -14,7 +14,7 @@ import typer
 
 from sluice.api.base import API_VERSION, ConditionType
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE, ErasurePhase
-from sluice.api.objects import Erasure, parse
+from sluice.api.objects import Erasure, find_condition, has_true_condition, parse
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
 from sluice.cli.replay.control import approval_annotation
@@ -124,7 +124,8 @@ async def follow_erasure(kube: Kube, namespace: str, name: str, seconds: float) 
         erasure: Erasure = await get_resource(kube, KIND, namespace, name)
         status, passed = erasure.status, time.monotonic() - begun
         over = status.result is not None and status.phase is status.result.phase
-        needs_people = status.phase is ErasurePhase.AWAITING_APPROVAL or _has_condition(erasure, ConditionType.STALLED)
+        is_stalled = has_true_condition(erasure, ConditionType.STALLED)
+        needs_people = status.phase is ErasurePhase.AWAITING_APPROVAL or is_stalled
         done = over or passed >= seconds or (needs_people and passed >= _GRACE_SECONDS)
         state = _describe_state(erasure)
         if state != last and (status.phase is not None or passed >= _GRACE_SECONDS or done):
@@ -143,12 +144,6 @@ async def follow_erasure(kube: Kube, namespace: str, name: str, seconds: float) 
     return NOT_YET if not over or status.phase is ErasurePhase.EXPIRING else 1
 
 
-def _has_condition(erasure: Erasure, type_: ConditionType) -> bool:
-    return any(condition.type == type_ and condition.status == "True" for condition in erasure.status.conditions)
-
-
 def _describe_state(erasure: Erasure) -> str:
-    for condition in erasure.status.conditions:
-        if condition.type == ConditionType.READY:
-            return f"{condition.reason}: {condition.message}"
-    return "Pending: the operator hasn't reported on it yet"
+    ready = find_condition(erasure, ConditionType.READY)
+    return f"{ready.reason}: {ready.message}" if ready else "Pending: the operator hasn't reported on it yet"

@@ -20,7 +20,7 @@ import typer
 from sluice.api.base import API_VERSION, ConditionType
 from sluice.api.group import ConsumerGroupStatus
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, MembershipStatus
-from sluice.api.objects import Body, ConsumerGroup, Key, cluster_key, parse
+from sluice.api.objects import Body, ConsumerGroup, Key, cluster_key, find_condition, parse
 from sluice.api.reasons import Reason
 from sluice.browse.listings import describe_group
 from sluice.browse.listings_sources import ListingSources
@@ -37,7 +37,7 @@ from sluice.plan.browse.group_views import GroupDetails
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.user_rights import KafkaRight
 from sluice.plan.group.error_budget import compute_budget, describe_budget, update_breaches
-from sluice.plan.group.lag import condition_of, unknown_since
+from sluice.plan.group.lag import unknown_since
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
@@ -199,7 +199,7 @@ async def _await_report(kube: Kube, before: ConsumerGroup) -> tuple[ConsumerGrou
 
 def _explain_no_cluster(group: ConsumerGroup) -> str | None:
     """The reason that the operator can't reach the group's cluster, if it has reported one for the present spec."""
-    ready = condition_of(group, ConditionType.READY)
+    ready = find_condition(group, ConditionType.READY)
     if ready is None or ready.reason not in _NO_CLUSTER or ready.observed_generation not in (None, group.generation):
         return None
     return escape_controls(ready.message or ready.reason)
@@ -216,7 +216,7 @@ def group_summary_lines(
         limits = {"maxRecords": objective.max_records, "maxSeconds": objective.max_seconds}
         text = ", ".join(f"{name} {limit:,}" for name, limit in limits.items() if limit is not None)
         yield f"Objective:     {text or 'none'}"
-    if objective and objective.target_percent and condition_of(group, ConditionType.WITHIN_ERROR_BUDGET):
+    if objective and objective.target_percent and find_condition(group, ConditionType.WITHIN_ERROR_BUDGET):
         breaches = group.status.breaches
         if (since := unknown_since(group)) is not None:
             breaches = update_breaches(breaches, None, now, unknown_since=since)

@@ -7,7 +7,7 @@ from typing import Any, Final
 import typer
 
 from sluice.api.base import API_VERSION, ConditionType
-from sluice.api.objects import RetentionHold, cluster_key, parse
+from sluice.api.objects import RetentionHold, cluster_key, find_condition, parse
 from sluice.api.reasons import Reason
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.cli.kubectl_flags import print_failure
@@ -51,7 +51,7 @@ async def run_list_holds(kube: Kube, everywhere: bool, output: str | None, names
 
 
 def _summarize_hold(hold: RetentionHold) -> dict[str, Any]:
-    ready = next((condition for condition in hold.status.conditions if condition.type == ConditionType.READY), None)
+    ready = find_condition(hold, ConditionType.READY)
     cluster, release = cluster_key(hold.spec.cluster_ref, hold.namespace), read_release(hold.annotations)
     return {
         "namespace": hold.namespace,
@@ -101,7 +101,7 @@ def explain_needless_release(hold: RetentionHold) -> str | None:
 
 def describe_release_effect(hold: RetentionHold) -> str:
     """Say what releasing a hold would delete, and what the hold does now, from its condition Ready."""
-    ready = next((condition for condition in hold.status.conditions if condition.type == ConditionType.READY), None)
+    ready = find_condition(hold, ConditionType.READY)
     if ready is not None and ready.reason in _IN_PLACE:
         present, after = split_effect(ready.message)
         return f"{hold.name}: {after}.\nAt present, {present}." if after else f"{hold.name}: {present}"

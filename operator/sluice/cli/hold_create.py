@@ -12,7 +12,7 @@ import typer
 from pydantic import ValidationError
 
 from sluice.api.base import API_VERSION, ConditionType, problems
-from sluice.api.objects import RetentionHold
+from sluice.api.objects import RetentionHold, find_condition, has_true_condition
 from sluice.api.retention_hold import RetentionHoldSpec, end_of
 from sluice.browse.access import locate_topic
 from sluice.browse.session import BrowseError
@@ -91,13 +91,12 @@ async def _await_hold(kube: Kube, namespace: str, name: str, seconds: int) -> in
     end = time.monotonic() + seconds
     while True:
         hold: RetentionHold = await get_resource(kube, "RetentionHold", namespace, name)
-        true = {condition.type for condition in hold.status.conditions if condition.status == "True"}
-        ready = next((condition for condition in hold.status.conditions if condition.type == ConditionType.READY), None)
+        ready = find_condition(hold, ConditionType.READY)
         said = f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
-        if ConditionType.READY in true:
+        if has_true_condition(hold, ConditionType.READY):
             typer.echo(f"{name}: {said}")
             return 0
-        if ConditionType.STALLED in true:
+        if has_true_condition(hold, ConditionType.STALLED):
             return print_failure(
                 f"{name} isn't in force: {said}.\nThe object stays, and Sluice keeps trying. To withdraw it: kubectl"
                 f" delete retentionholds.sluice.dev {name} -n {namespace}"

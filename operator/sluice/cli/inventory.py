@@ -9,8 +9,8 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
-from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
-from sluice.api.objects import Cluster
+from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
+from sluice.api.objects import Cluster, find_condition
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, new_request_token
 from sluice.kube.client import Kube
@@ -38,7 +38,8 @@ async def request_inventory(kube: Kube, cluster: Cluster, scope: str = "") -> In
         patch = {"metadata": {"annotations": {IMPORT_ANNOTATION: None}}}
         await kube.patch(API_VERSION, cluster.key.kind, cluster.namespace, cluster.name, patch)
     if answer is None:
-        message = next((c.message for c in cluster.status.conditions if c.type == "Ready"), "it has no status yet")
+        ready = find_condition(cluster, ConditionType.READY)
+        message = ready.message if ready else "it has no status yet"
         fail(
             f"the operator didn't answer within {format_duration(ANSWER_SECONDS)}: it may not be running, or be an "
             f"earlier release. Condition Ready of {cluster.name}: {message}"

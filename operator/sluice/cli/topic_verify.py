@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from sluice.api.archive import VERIFY_ANNOTATION
-from sluice.api.base import PAUSED_ANNOTATION
-from sluice.api.objects import Topic, ready_condition
+from sluice.api.base import PAUSED_ANNOTATION, ConditionType
+from sluice.api.objects import Topic, find_condition
 from sluice.api.topic_verification import VerificationResult, WriterKind
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.erasure import find_topic
@@ -83,8 +83,8 @@ def _describe_wait(topic: Topic) -> str:
 
 
 def _find_fault(topic: Topic) -> str | None:
-    ready = ready_condition({"status": topic.status.manifest()})
-    return f"The Topic isn't ready: {ready['message']}" if ready.get("status") == "False" else None
+    ready = find_condition(topic, ConditionType.READY)
+    return f"The Topic isn't ready: {ready.message}" if ready and ready.status == "False" else None
 
 
 def _list_facts(result: VerificationResult) -> Iterator[tuple[str, str]]:

@@ -11,7 +11,7 @@ import typer
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION
-from sluice.api.objects import Cluster, User, cluster_key, parse
+from sluice.api.objects import Cluster, User, cluster_key, find_condition, parse
 from sluice.api.restarts import RestartState
 from sluice.api.user import AuthenticationType
 from sluice.cli.kubectl_flags import print_failure
@@ -103,8 +103,8 @@ def describe_unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
 
 
 def _quote_ready(user: User) -> str:
-    ready = [entry.message for entry in user.status.conditions if entry.type == ConditionType.READY and entry.message]
-    return f"The User says: {ready[0]}" if ready else "Check that the operator runs"
+    ready = find_condition(user, ConditionType.READY)
+    return f"The User says: {ready.message}" if ready and ready.message else "Check that the operator runs"
 
 
 def _explain_no_keys(user: User) -> str:

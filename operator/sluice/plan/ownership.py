@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import KINDS, Body, Cluster, ConsumerGroup, Key, User, key_of
+from sluice.api.objects import KINDS, Body, Cluster, ConsumerGroup, Key, User, find_condition, key_of
 from sluice.plan.tenant.prefixes import Tenancy
 
 EVERY_NAMESPACE: Final = "*"
@@ -103,7 +103,7 @@ def is_status_of_kafka(found: User | ConsumerGroup, cluster: Cluster, cluster_id
     """
     if found.status.cluster_id is not None:
         return found.status.cluster_id == cluster_id
-    ready = next((entry for entry in found.status.conditions if entry.type == ConditionType.READY.value), None)
+    ready = find_condition(found, ConditionType.READY)
     if ready is None or ready.status != "True":
         return None
     return datetime.fromisoformat(ready.last_transition_time) > cluster.created or None

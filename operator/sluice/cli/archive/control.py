@@ -9,9 +9,9 @@ from datetime import UTC, datetime
 from typing import Final
 
 from sluice.api.archive import VERIFY_ANNOTATION, ArchiveStatus
-from sluice.api.base import PAUSED_ANNOTATION, Condition, ConditionType
+from sluice.api.base import PAUSED_ANNOTATION, ConditionType
 from sluice.api.duration import milliseconds
-from sluice.api.objects import Archive
+from sluice.api.objects import Archive, find_condition
 from sluice.api.reasons import Reason
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
@@ -131,11 +131,6 @@ def _list_topics(status: ArchiveStatus) -> Iterator[tuple[str, str]]:
 def _join_names(names: Sequence[str], count: int) -> str:
     shown = names[:_MOST_NAMES]
     return ", ".join(shown) + (f" and {count - len(shown):,} more" if count > len(shown) else "")
-
-
-def find_condition(archive: Archive, type_: ConditionType) -> Condition | None:
-    """An Archive's condition of this type."""
-    return next((one for one in archive.status.conditions if one.type == type_), None)
 
 
 def describe_wait(archive: Archive) -> str:

@@ -11,11 +11,11 @@ from pathlib import Path
 from sluice.api.archive import REPLACE_KEYS_ANNOTATION
 from sluice.api.base import ConditionType
 from sluice.api.keys import ROTATE_ANNOTATION
-from sluice.api.objects import Archive
+from sluice.api.objects import Archive, find_condition
 from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.root_keys import SecretRootKey, compute_fingerprint, parse_root_key
 from sluice.cli.archive.bucket import read_small_file
-from sluice.cli.archive.control import describe_wait, find_condition, follow_archive, get_open_archive
+from sluice.cli.archive.control import describe_wait, follow_archive, get_open_archive
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, new_request_token, with_kubernetes

@@ -10,9 +10,9 @@ from typing import Any, Final, Literal
 
 from aiohttp import web
 
-from sluice.api.base import API_VERSION, DRY_RUN_OF
+from sluice.api.base import API_VERSION, DRY_RUN_OF, ConditionType
 from sluice.api.choices import ExpressionProblem
-from sluice.api.objects import InvalidSpecError, ReplayJob, parse
+from sluice.api.objects import InvalidSpecError, ReplayJob, find_condition, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayPhase
 from sluice.api.replay_progress import ProblemRecords
@@ -28,7 +28,6 @@ from sluice.cli.replay.plan_output import (
     describe_after_phase,
     describe_ready,
     estimate_lines,
-    find_ready_condition,
     list_plan_warnings,
     plan_lines,
     rewind_lines,
@@ -201,12 +200,13 @@ def _parse_job(body: Mapping[str, Any]) -> ReplayJob:
 
 def _is_blocked(job: ReplayJob) -> bool:
     """Whether the operator has named an obstacle, such as a missing topic, for which it would wait."""
-    ready = find_ready_condition(job)
+    ready = find_condition(job, ConditionType.READY)
     return ready is not None and ready.status == "False" and ready.reason != Reason.PROGRESSING
 
 
 def _summarise(job: ReplayJob) -> dict[str, Any]:
-    progress, ready, rewinds = job.status.progress, find_ready_condition(job), job.spec.mode is Mode.REWIND
+    progress, ready = job.status.progress, find_condition(job, ConditionType.READY)
+    rewinds = job.spec.mode is Mode.REWIND
     return {
         "namespace": job.namespace,
         "name": job.name,

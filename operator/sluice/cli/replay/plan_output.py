@@ -10,9 +10,9 @@ from typing import Final
 
 import typer
 
-from sluice.api.base import Condition
+from sluice.api.base import ConditionType
 from sluice.api.choices import VersionConversion
-from sluice.api.objects import ReplayJob
+from sluice.api.objects import ReplayJob, find_condition
 from sluice.api.replay import ENDED
 from sluice.api.replay_estimate import MigratedRecord, ReplayEstimate
 from sluice.api.replay_pace import Pace
@@ -130,14 +130,9 @@ def _reword_wait(job: ReplayJob, line: str) -> str:
     return re.sub("stop the members first, or set .*", waits, line)
 
 
-def find_ready_condition(job: ReplayJob) -> Condition | None:
-    """The replay's condition Ready; None while there is none."""
-    return next((c for c in job.status.conditions if c.type == "Ready"), None)
-
-
 def describe_ready(job: ReplayJob) -> str:
     """Reason and message of the replay's condition Ready, or a note that the condition is still missing."""
-    ready = find_ready_condition(job)
+    ready = find_condition(job, ConditionType.READY)
     return f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
 
 

@@ -15,7 +15,7 @@ from typing import Any, Final
 import typer
 
 from sluice.api.base import DRY_RUN_OF, ConditionType
-from sluice.api.objects import ReplayJob, parse
+from sluice.api.objects import ReplayJob, find_condition, has_true_condition, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec, ReplayPhase
 from sluice.cli.kubectl_flags import fail, is_interactive
@@ -24,7 +24,6 @@ from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import (
     describe_after_phase,
     describe_ready,
-    find_ready_condition,
     list_plan_warnings,
     rewind_lines,
 )
@@ -67,7 +66,12 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
         until = time.monotonic() + _PLAN_SECONDS
         while True:
             job: ReplayJob = await get_resource(kube, KIND, metadata["namespace"], name)
-            if is_finished_dry_run(job) or job.status.phase in ENDED or _is_stalled(job) or time.monotonic() > until:
+            if (
+                is_finished_dry_run(job)
+                or job.status.phase in ENDED
+                or has_true_condition(job, ConditionType.STALLED)
+                or time.monotonic() > until
+            ):
                 return job
             if not waits and _describe_missing(job) is not None:
                 return job
@@ -141,7 +145,7 @@ async def warn_if_blocked(kube: Kube, body: Mapping[str, Any]) -> None:
             print_warnings([f"{name} can't be read, so it is unknown whether it can begin: {error}"])
             return
         job: ReplayJob | None = parse(found) if found else None
-        if job is None or find_ready_condition(job) is not None or time.monotonic() > until:
+        if job is None or find_condition(job, ConditionType.READY) is not None or time.monotonic() > until:
             break
         await asyncio.sleep(_POLL_SECONDS)
     if job is not None and (missing := _describe_missing(job)) is not None:
@@ -152,7 +156,7 @@ async def warn_if_blocked(kube: Kube, body: Mapping[str, Any]) -> None:
 
 def _describe_missing(job: ReplayJob) -> str | None:
     """The operator's message on a topic, cluster or archive that doesn't exist, or None."""
-    ready = find_ready_condition(job)
+    ready = find_condition(job, ConditionType.READY)
     return ready.message if ready is not None and ready.reason in _MISSING else None
 
 
@@ -238,7 +242,3 @@ def _confirm_repeats(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     for line in lines:
         typer.echo(f"{body['metadata']['name']}: {line}", err=True)
     return not lines or typer.confirm("Create it?", err=True)
-
-
-def _is_stalled(job: ReplayJob) -> bool:
-    return any(c.type == ConditionType.STALLED and c.status == "True" for c in job.status.conditions)

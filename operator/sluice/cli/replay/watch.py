@@ -7,12 +7,13 @@ from typing import Final
 
 import typer
 
-from sluice.api.objects import ReplayJob
+from sluice.api.base import ConditionType
+from sluice.api.objects import ReplayJob, find_condition
 from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import print_lines
 from sluice.cli.progress import ProgressBar
-from sluice.cli.replay.plan_output import describe_after_phase, find_ready_condition
+from sluice.cli.replay.plan_output import describe_after_phase
 from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.kube.client import Kube
 from sluice.plan.browse.safe_text import escape_controls
@@ -77,7 +78,7 @@ def describe_ending(job: ReplayJob) -> str:
         text += "".join(f", {number:,} {why}" for number, why in left_out if number)
     if status.start_time and status.completion_time:
         text += f" in {format_duration((status.completion_time - status.start_time).total_seconds())}"
-    if find_ready_condition(job) is None and status.phase in _COMPLETED:
+    if find_condition(job, ConditionType.READY) is None and status.phase in _COMPLETED:
         return text
     return f"{text} ({describe_after_phase(job)})"
 
@@ -103,7 +104,7 @@ class ReplayProgressView:
 
     def _read_state(self, job: ReplayJob) -> tuple[object, ...]:
         """The values whose change is worth a new line."""
-        progress, ready = job.status.progress, find_ready_condition(job)
+        progress, ready = job.status.progress, find_condition(job, ConditionType.READY)
         state = (job.status.phase, ready and ready.reason, progress and progress.holding)
         if not self._bar.is_visible:  # a line for each tenth of the range stands in for the bar
             return (*state, progress and progress.percent // 10)
@@ -112,7 +113,7 @@ class ReplayProgressView:
 
 
 def _describe_state(job: ReplayJob) -> str:
-    progress, ready = job.status.progress, find_ready_condition(job)
+    progress, ready = job.status.progress, find_condition(job, ConditionType.READY)
     if progress is None:
         return describe_after_phase(job)
     if ready is not None and job.status.phase is ReplayPhase.SUSPENDED:
@@ -127,7 +128,7 @@ def describe_progress(job: ReplayJob) -> str:
         return ""
     records = format_count(now.records, "record")
     if job.status.phase is ReplayPhase.SUSPENDED:
-        ready = find_ready_condition(job)
+        ready = find_condition(job, ConditionType.READY)
         return f"{records}, suspended{f': {ready.message}' if ready else ''}"
     if now.holding is not None:
         return f"{records}, holding: {now.holding}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sluice.api.base import ConditionType
+from sluice.api.objects import find_condition
 from sluice.api.reasons import Reason
 from sluice.archive.damage import assess_damage
 from sluice.archive.errors import DamagedArchiveError
@@ -22,7 +23,7 @@ async def follow_repairs(scan: ArchiveScan) -> None:
         names = {topic.topic_id: topic.name for topic in await catalog.topics()} if scan.damage else {}
     except DamagedArchiveError:  # a commit is lost too: the writer has to go on, and a later step reports it
         return
-    before = next((one for one in archive.status.conditions if one.type == ConditionType.VERIFIED), None)
+    before = find_condition(archive, ConditionType.VERIFIED)
     if before is None or before.reason not in (Reason.RECORDS_DAMAGED, Reason.REPAIRED):
         return
     if is_sound := is_repaired(scan.damage):

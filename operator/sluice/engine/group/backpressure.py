@@ -11,7 +11,7 @@ from typing import Final
 from sluice.api.backpressure import Backpressure, BackpressureStatus, Cause
 from sluice.api.base import ConditionType
 from sluice.api.capabilities import Capability
-from sluice.api.objects import Cluster, ConsumerGroup, Key, User
+from sluice.api.objects import Cluster, ConsumerGroup, Key, User, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import Room
 from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
@@ -58,7 +58,6 @@ from sluice.plan.backpressure.write_rate import (
     writable_topics,
     write_rights,
 )
-from sluice.plan.group.lag import condition_of
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import AclBinding, TopicDescription, TopicPartition
 from sluice.plan.user.changes import desired_acls, user_name
@@ -292,7 +291,7 @@ class BackpressureStep(GroupStep):
             pressure.wanted, state, pressure.situation, producers, scan.now, list(filter(None, notes))
         )
         slows = bool(slowed_users(state))
-        former = condition_of(group, self.conditions[0])
+        former = find_condition(group, self.conditions[0])
         was_slowing = bool(slowed_users(group.status.backpressure or BackpressureStatus()))
         if slows and not was_slowing:
             self._context.events.publish(group, "Warning", Reason.SLOWED, message)

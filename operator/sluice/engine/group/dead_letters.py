@@ -14,7 +14,7 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersReport, DeadLettersStatus
 from sluice.api.group_lag import REPORT_ANNOTATION
-from sluice.api.objects import Body, ConsumerGroup, Key
+from sluice.api.objects import Body, ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.engine.group.lag_reporting import metric_labels
 from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
@@ -39,7 +39,7 @@ from sluice.plan.group.dead_letters import (
     failure_reason,
     rank_reasons,
 )
-from sluice.plan.group.lag import BatchTime, PartitionEnds, condition_of
+from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import is_undated
@@ -229,7 +229,7 @@ class DeadLettersStep(GroupStep):
         young: bool,
         lost: bool,
     ) -> Condition:
-        former = condition_of(group, _WITHIN)
+        former = find_condition(group, _WITHIN)
         exceeded = dead_letters.exceeded_limits(letters, waiting)
         if young and former is not None:
             exceeded |= dead_letters.carry_rate_excess(letters, waiting, former.message)

@@ -8,7 +8,7 @@ from typing import Final, Literal
 
 from sluice.api.base import ConditionType
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport
-from sluice.api.objects import ConsumerGroup, Key, cluster_key
+from sluice.api.objects import ConsumerGroup, Key, cluster_key, find_condition
 from sluice.api.reasons import Reason
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
@@ -16,7 +16,7 @@ from sluice.engine.runtime.conditions import make_condition, write_fields
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport
 from sluice.plan.group.error_budget import WINDOWS, assess_budget, compute_budget, update_breaches
-from sluice.plan.group.lag import LagVerdict, condition_of, lag_report, unknown_since
+from sluice.plan.group.lag import LagVerdict, lag_report, unknown_since
 
 _WINDOW_LABELS: Final = tuple((name,) for name in WINDOWS)
 
@@ -53,7 +53,7 @@ def metric_labels(observed: ObservedGroup) -> tuple[str, ...]:
 
 def report_verdict(context: Context, group: ConsumerGroup, type_: ConditionType, verdict: LagVerdict) -> StepReport:
     """Report a lag verdict as a condition, and publish an Event when it turns false or true again."""
-    former = condition_of(group, type_)
+    former = find_condition(group, type_)
     if verdict.within is not None and str(verdict.within) != ("True" if former is None else former.status):
         kind: Literal["Normal", "Warning"] = "Normal" if verdict.within else "Warning"
         context.events.publish(group, kind, verdict.reason, verdict.message)
@@ -75,7 +75,7 @@ class BudgetStep(GroupStep):
 
     def wants(self, group: ConsumerGroup) -> bool:
         """Whether the group's lag objective has a ``targetPercent``, or its budget condition is still to be removed."""
-        return _target(group) is not None or condition_of(group, ConditionType.WITHIN_ERROR_BUDGET) is not None
+        return _target(group) is not None or find_condition(group, ConditionType.WITHIN_ERROR_BUDGET) is not None
 
     async def run(self, scan: GroupScan) -> Reports:
         """Update each group's breaches, burn rate metrics and ``WithinErrorBudget`` condition."""

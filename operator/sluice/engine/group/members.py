@@ -8,7 +8,7 @@ from typing import Final
 
 from sluice.api.base import ConditionType
 from sluice.api.group_lag import MembershipStatus
-from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.objects import ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.group.lag_reporting import is_report_requested
@@ -16,7 +16,6 @@ from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport
-from sluice.plan.group.lag import condition_of
 from sluice.plan.group.members import Membership, membership_status
 from sluice.plan.group.stuck_partitions import Waits, explain_stuck, find_stuck_partitions, read_stalls, update_stalls
 
@@ -56,7 +55,7 @@ class MembersStep(GroupStep):
     def _report(self, scan: GroupScan, observed: ObservedGroup) -> StepReport:
         group, memory = observed.group, self._memories.get(observed.key)
         if memory is None or memory.uid != group.uid:
-            former = condition_of(group, ConditionType.STUCK)
+            former = find_condition(group, ConditionType.STUCK)
             blocked = former is not None and former.reason == Reason.OPEN_TRANSACTION
             waits = read_stalls(group.status.stuck, blocked=blocked)
             memory = self._memories[group.key] = _LastMembersScan(group.uid, scan.now, waits)

@@ -9,7 +9,7 @@ from typing import Final
 from sluice.api.base import Condition, ConditionType
 from sluice.api.capabilities import Capability
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION, SnapshotsStatus
-from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.objects import ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.engine.group.lag_reporting import metric_labels
 from sluice.engine.group.lost_offsets import OffsetProtection
@@ -23,7 +23,6 @@ from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import require_support
 from sluice.plan.group import snapshot_schedule as schedule
-from sluice.plan.group.lag import condition_of
 from sluice.plan.group.lost_offsets import NO_FINDING, describe_damaged_snapshots, with_finding
 from sluice.plan.group.snapshot import Positions, Snapshot, SnapshotCause, is_of_consumer_group, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription
@@ -118,7 +117,7 @@ class SnapshotStep(GroupStep):
         if trouble is None:
             self._warned.pop(group.key, None)
             return
-        former = condition_of(group, ConditionType.SNAPSHOTS_TAKEN)
+        former = find_condition(group, ConditionType.SNAPSHOTS_TAKEN)
         if former is None or former.status != "False" or self._warned.get(group.key) != trouble.reason:
             self._warned[group.key] = trouble.reason
             self._context.events.publish(group, "Warning", trouble.reason, trouble.message)

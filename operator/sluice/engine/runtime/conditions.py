@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, ConditionType, Status
-from sluice.api.objects import KINDS, AnyResource, Resource, key_of, known_status
+from sluice.api.objects import KINDS, AnyResource, Resource, has_true_condition, key_of, known_status
 from sluice.api.reading import keep_unknown
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError
@@ -68,7 +68,7 @@ def _make_not_ready(
 
 def is_ready(resource: AnyResource) -> bool:
     """Whether the object has the condition ``Ready=True``."""
-    return any(c.type == "Ready" and c.status == "True" for c in resource.status.conditions)
+    return has_true_condition(resource, ConditionType.READY)
 
 
 def is_failing(stored: Mapping[str, Any]) -> bool:

@@ -12,7 +12,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import InvalidSpecError, Key, Resource, parse
+from sluice.api.objects import InvalidSpecError, Key, Resource, find_condition, parse
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
 from sluice.concurrent_tasks import iterate_cooperatively
@@ -389,7 +389,7 @@ def refusal_retry_delay(resource: Resource[Any, Any] | None, now: datetime) -> f
     Usually an ACL is missing, and a user who has just read the error adds it at once.
     """
     fewest, most = _REFUSED_RETRY
-    ready = next((c for c in resource.status.conditions if c.type == "Ready"), None) if resource else None
+    ready = find_condition(resource, ConditionType.READY) if resource else None
     if ready is None:
         return fewest
     passed = (now - datetime.fromisoformat(ready.last_transition_time)).total_seconds()

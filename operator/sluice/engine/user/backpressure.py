@@ -16,7 +16,7 @@ from typing import Final
 
 from sluice.api.backpressure import Cause, Slowed
 from sluice.api.base import ConditionType
-from sluice.api.objects import Body, Cluster, Key, User, cluster_key
+from sluice.api.objects import Body, Cluster, Key, User, cluster_key, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.user import Quotas, UserStatus
 from sluice.engine.runtime import conditions
@@ -107,7 +107,7 @@ class UserThrottle:
         slowed = slowed.model_copy(update={"lowered_at": slowed.lowered_at or now})
         disk = any(demand.cause is Cause.DISK for demand in demands)
         reason, message = Reason.DISK_FILLING if disk else Reason.LAGGING, user_quota.describe_slowdown(slowed, demands)
-        former = next((entry for entry in user.status.conditions if entry.type == ConditionType.SLOWED.value), None)
+        former = find_condition(user, ConditionType.SLOWED)
         if former is None or any(f"{demand.group} " not in former.message for demand in demands):
             self._context.events.publish(user, "Warning", Reason.SLOWED, message)
         labels = (user.namespace, user.spec.cluster_ref.name, user.name)

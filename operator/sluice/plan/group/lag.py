@@ -10,10 +10,10 @@ from datetime import datetime
 from enum import Enum
 from typing import Final, NamedTuple
 
-from sluice.api.base import Condition, ConditionType
+from sluice.api.base import ConditionType
 from sluice.api.group import ConsumerGroupSpec, LagObjective, StartFrom
 from sluice.api.group_lag import LagReport, PartitionLag
-from sluice.api.objects import ConsumerGroup
+from sluice.api.objects import ConsumerGroup, find_condition
 from sluice.api.reasons import Reason
 from sluice.plan.group.members import AssignedMember, Membership, shorten_name
 from sluice.plan.kafka_types import TopicPartition
@@ -102,17 +102,9 @@ class LagVerdict:
 _WITHIN: Final = LagVerdict(True, Reason.WITHIN_OBJECTIVE, "the group is within its lag objective")
 
 
-def condition_of(group: ConsumerGroup, type_: ConditionType) -> Condition | None:
-    """The group's condition of this type, if it has one."""
-    for condition in group.status.conditions:
-        if condition.type == type_:
-            return condition
-    return None
-
-
 def unknown_since(group: ConsumerGroup) -> datetime | None:
     """The time since which the group's status says that its lag isn't known; None if it doesn't say so."""
-    last = condition_of(group, ConditionType.LAG_WITHIN_OBJECTIVE)
+    last = find_condition(group, ConditionType.LAG_WITHIN_OBJECTIVE)
     return datetime.fromisoformat(last.last_transition_time) if last is not None and last.status == "Unknown" else None
 
 
@@ -128,7 +120,7 @@ def assess_group_lag(
         return None
     if missing := [name for name in group.spec.topics if name not in topics]:
         lags = {**lags, **{TopicPartition(name, 0): UNKNOWN for name in missing}}
-    former = condition_of(group, ConditionType.LAG_WITHIN_OBJECTIVE)
+    former = find_condition(group, ConditionType.LAG_WITHIN_OBJECTIVE)
     if watched < SETTLING_SECONDS and former is not None and former.status == "True":
         lags = {at: lag._replace(doubt=max(lag.doubt, (lag.seconds or 0.0) - watched)) for at, lag in lags.items()}
     return assess_lag(objective, lags, former.message if former is not None and former.status == "False" else "")

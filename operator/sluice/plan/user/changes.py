@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import Final
 
 from sluice.api.base import ConditionType
-from sluice.api.objects import User
+from sluice.api.objects import User, has_true_condition
 from sluice.api.user import AuthenticationType, Operation, PatternType, Permission, ResourceType, UserSpec
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.login_names import LastRevocation
@@ -90,7 +90,7 @@ def has_external_credentials(spec: UserSpec) -> bool:
 
 def gives_up_rights(user: User) -> bool:
     """Whether an unpaused User's spec has no ACLs and may be unapplied, so that its rights can be removed at once."""
-    ready = any(entry.type == ConditionType.READY.value and entry.status == "True" for entry in user.status.conditions)
+    ready = has_true_condition(user, ConditionType.READY)
     applied = ready and user.status.observed_generation == user.generation
     return not applied and not user.paused and not user.spec.acls
 
