@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections.abc import Sequence
 from typing import Final
 
@@ -13,7 +11,7 @@ from sluice.api.base import PAUSED_ANNOTATION, ConditionType
 from sluice.api.certificates import NOUNS, KeysStatus, Subject
 from sluice.api.objects import Cluster, find_condition
 from sluice.cli.kubectl_flags import print_failure
-from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
 from sluice.kube.client import Kube
 from sluice.plan.times import format_duration
 
@@ -39,10 +37,11 @@ async def request_rotation(
         return print_failure(f"{cluster.name}: nothing was changed: {why}")
     value = new_request_token(reason)
     await annotate_resource(kube, cluster, {subject.annotation: value for subject in subjects})
-    end = time.monotonic() + seconds
-    while not all(_is_answered(cluster, subject, value, wait=wait) for subject in subjects) and time.monotonic() < end:
-        await asyncio.sleep(_POLL_SECONDS)
-        cluster = await get_resource(kube, "MessagingCluster", cluster.namespace, cluster.name)
+
+    def is_done(current: Cluster) -> bool:
+        return all(_is_answered(current, subject, value, wait=wait) for subject in subjects)
+
+    cluster = await wait_for_resource(kube, cluster, is_done, seconds, poll_seconds=_POLL_SECONDS)
     failed = False
     for subject in subjects:
         answered, status = _is_answered(cluster, subject, value, wait=wait), (cluster.status.keys or KeysStatus())

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -15,7 +13,7 @@ from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, cluster_key, clusters_of
 from sluice.api.reasons import Reason
 from sluice.cli.kubectl_flags import print_failure
-from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
 from sluice.cli.printing import format_output, format_table
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
@@ -46,17 +44,18 @@ async def request_snapshot(kube: Kube, group: ConsumerGroup, seconds: float) -> 
         return print_failure(f"{group.name}: {why}")
     value = new_request_token()
     await annotate_resource(kube, group, {SNAPSHOT_ANNOTATION: value})
-    end = time.monotonic() + seconds
-    while (status := group.status.snapshots) is None or status.request != value:
-        if time.monotonic() >= end:
-            trouble = _failing_condition(group)
-            why = f"The ConsumerGroup says: {trouble.message}" if trouble else "Check that the operator runs"
-            return print_failure(
-                f"{group.name}: no snapshot within {format_duration(seconds)}. The request stays, and Sluice keeps"
-                f" trying. {why}"
-            )
-        await asyncio.sleep(_POLL_SECONDS)
-        group = await get_resource(kube, "ConsumerGroup", group.namespace, group.name)
+
+    def is_taken(current: ConsumerGroup) -> bool:
+        return current.status.snapshots is not None and current.status.snapshots.request == value
+
+    group = await wait_for_resource(kube, group, is_taken, seconds, poll_seconds=_POLL_SECONDS)
+    if (status := group.status.snapshots) is None or not is_taken(group):
+        trouble = _failing_condition(group)
+        why = f"The ConsumerGroup says: {trouble.message}" if trouble else "Check that the operator runs"
+        return print_failure(
+            f"{group.name}: no snapshot within {format_duration(seconds)}. The request stays, and Sluice keeps"
+            f" trying. {why}"
+        )
     if status.partitions_hash == partitions_hash(()):
         return print_failure(
             f"{group.name}: snapshot {status.requested} is empty, because group {group_id(group)} has no committed"

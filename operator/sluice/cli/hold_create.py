@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -17,7 +15,7 @@ from sluice.api.retention_hold import RetentionHoldSpec, end_of
 from sluice.browse.access import locate_topic
 from sluice.browse.session import BrowseError
 from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure, suggest_name
-from sluice.cli.kubernetes import get_resource, with_kubernetes
+from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
 from sluice.cli.printing import format_output
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError
@@ -88,20 +86,21 @@ async def _build_manifest(kube: Kube, flags: HoldFlags, namespace: str) -> dict[
 
 
 async def _await_hold(kube: Kube, namespace: str, name: str, seconds: int) -> int:
-    end = time.monotonic() + seconds
-    while True:
-        hold: RetentionHold = await get_resource(kube, "RetentionHold", namespace, name)
-        ready = find_condition(hold, ConditionType.READY)
-        said = f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
-        if has_true_condition(hold, ConditionType.READY):
-            typer.echo(f"{name}: {said}")
-            return 0
-        if has_true_condition(hold, ConditionType.STALLED):
-            return print_failure(
-                f"{name} isn't in force: {said}.\nThe object stays, and Sluice keeps trying. To withdraw it: kubectl"
-                f" delete retentionholds.sluice.dev {name} -n {namespace}"
-            )
-        if time.monotonic() >= end:
-            typer.echo(f"{name} isn't in force yet: {said}. kubectl sluice hold list -n {namespace} shows it", err=True)
-            return 3
-        await asyncio.sleep(_POLL_SECONDS)
+    hold: RetentionHold = await get_resource(kube, "RetentionHold", namespace, name)
+    hold = await wait_for_resource(kube, hold, _is_decided, seconds, poll_seconds=_POLL_SECONDS)
+    ready = find_condition(hold, ConditionType.READY)
+    said = f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
+    if has_true_condition(hold, ConditionType.READY):
+        typer.echo(f"{name}: {said}")
+        return 0
+    if has_true_condition(hold, ConditionType.STALLED):
+        return print_failure(
+            f"{name} isn't in force: {said}.\nThe object stays, and Sluice keeps trying. To withdraw it: kubectl"
+            f" delete retentionholds.sluice.dev {name} -n {namespace}"
+        )
+    typer.echo(f"{name} isn't in force yet: {said}. kubectl sluice hold list -n {namespace} shows it", err=True)
+    return 3
+
+
+def _is_decided(hold: RetentionHold) -> bool:
+    return has_true_condition(hold, ConditionType.READY) or has_true_condition(hold, ConditionType.STALLED)

@@ -6,10 +6,11 @@ import asyncio
 import os
 import re
 import secrets
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
 from datetime import UTC, datetime
-from typing import Any, Final, TypeVar, TypeVarTuple
+from typing import Any, Final, TypeVar, TypeVarTuple, cast
 
 import typer
 import yaml
@@ -24,6 +25,7 @@ from sluice.kube.errors import AlreadyExistsError, ForbiddenError, KubeError, No
 
 Arguments = TypeVarTuple("Arguments")
 T = TypeVar("T")
+ResourceT = TypeVar("ResourceT", bound=Resource[Any, Any])
 
 _SERVER_PREFIXES: Final = re.compile(r'admission webhook "[^"]*" denied the request: |Invalid value: "object": ')
 """Prefixes that the API server adds to Sluice's messages."""
@@ -127,6 +129,30 @@ async def get_resource(
             err=True,
         )
     return parsed
+
+
+async def wait_for_resource(
+    kube: Kube,
+    resource: ResourceT,
+    is_done: Callable[[ResourceT], bool],
+    seconds: float,
+    *,
+    poll_seconds: float,
+    on_wait: Callable[[ResourceT], None] = lambda _: None,
+) -> ResourceT:
+    """Read an object again until it ``is_done`` or ``seconds`` have passed, and return its last state in both cases.
+
+    ``on_wait`` is called with each state after which the command continues to wait.
+
+    Raises:
+        typer.Exit: the object was deleted, or can't be parsed.
+    """
+    deadline = time.monotonic() + seconds
+    while not is_done(resource) and time.monotonic() < deadline:
+        on_wait(resource)
+        await asyncio.sleep(poll_seconds)
+        resource = cast(ResourceT, await get_resource(kube, *resource.key))
+    return resource
 
 
 async def _suggest_remedy(kube: Kube, missing: Key) -> str:

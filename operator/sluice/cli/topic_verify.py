@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections.abc import Iterator
 from typing import Final
 
@@ -14,7 +12,7 @@ from sluice.api.topic_verification import VerificationResult, WriterKind
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.erasure import find_topic
 from sluice.cli.kubectl_flags import fail
-from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
 from sluice.cli.printing import format_output
 from sluice.cli.progress import ProgressBar
 from sluice.kube.client import Kube
@@ -44,17 +42,21 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
         print_note(f"{name}: following the verification that was asked for earlier")
     if fault := _find_fault(topic):
         print_note(f"{name}: the verification may have to wait. {fault}")
-    end, run = time.monotonic() + seconds, before
+
+    def is_done(current: Topic) -> bool:
+        return _is_idle(current) and current.status.verification not in (None, before)
+
     with ProgressBar() as bar:
-        while run is None or run.result is None or run == before or not _is_idle(topic):
-            percent = run.percent if run is not None and run.result is None else None
-            if time.monotonic() >= end:
-                why = f"is at {percent} %" if percent is not None else f"hasn't begun. {_describe_wait(topic)}"
-                return print_note(f"{name}: the verification {why}. Run this command again to follow it", INCOMPLETE)
-            bar.show(percent, f"verifying {name}")
-            await asyncio.sleep(_POLL_SECONDS)
-            topic = await get_resource(kube, "Topic", namespace, name)
-            run = topic.status.verification
+
+        def show(current: Topic) -> None:
+            bar.show(_find_percent(current), f"verifying {name}")
+
+        topic = await wait_for_resource(kube, topic, is_done, seconds, poll_seconds=_POLL_SECONDS, on_wait=show)
+    run = topic.status.verification
+    if run is None or run.result is None or not is_done(topic):
+        percent = _find_percent(topic)
+        why = f"is at {percent} %" if percent is not None else f"hasn't begun. {_describe_wait(topic)}"
+        return print_note(f"{name}: the verification {why}. Run this command again to follow it", INCOMPLETE)
     result = run.result
     is_unreadable = bool(result.unread) and not result.records
     code = 1 if result.problems or is_unreadable else INCOMPLETE if result.unread or result.doubts else 0
@@ -74,6 +76,11 @@ run_verify = with_kubernetes(verify_topic)
 def _is_idle(topic: Topic) -> bool:
     run, request = topic.status.verification, topic.annotations.get(VERIFY_ANNOTATION)
     return not request if run is None else run.result is not None and (request or run.request) == run.request
+
+
+def _find_percent(topic: Topic) -> int | None:
+    run = topic.status.verification
+    return run.percent if run is not None and run.result is None else None
 
 
 def _describe_wait(topic: Topic) -> str:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
@@ -15,7 +13,7 @@ from sluice.api.objects import Archive, find_condition
 from sluice.api.reasons import Reason
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
-from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
 from sluice.cli.printing import format_output
 from sluice.cli.progress import ProgressBar
 from sluice.kube.client import Kube
@@ -160,13 +158,12 @@ async def follow_archive(
     find_percent: Callable[[Archive], int | None] = lambda _: None,
 ) -> Archive:
     """Read an Archive again until it ``is_done`` or the time is over, and return its last state."""
-    end = time.monotonic() + seconds
     with ProgressBar() as bar:
-        while not is_done(archive) and time.monotonic() < end:
-            bar.show(find_percent(archive), title)
-            await asyncio.sleep(_POLL_SECONDS)
-            archive = await get_resource(kube, "Archive", archive.namespace, archive.name)
-    return archive
+
+        def show(current: Archive) -> None:
+            bar.show(find_percent(current), title)
+
+        return await wait_for_resource(kube, archive, is_done, seconds, poll_seconds=_POLL_SECONDS, on_wait=show)
 
 
 @with_kubernetes
