@@ -29,6 +29,7 @@ from sluice.cli.options import (
     Context,
     ManifestFormat,
     Namespace,
+    Output,
     Seconds,
     add_commands,
     add_group,
@@ -89,9 +90,7 @@ def register(app: typer.Typer) -> None:
 
 def doctor(
     cluster: ClusterName,
-    output: Annotated[
-        ManifestFormat | None, typer.Option("--output", "-o", help="Print the findings in a machine-readable format.")
-    ] = None,
+    output: Output = None,
     bundle: Annotated[
         Path | None,
         typer.Option(help="Also write an archive (tar.gz) for support: objects, Events, logs, without secrets."),
@@ -116,9 +115,7 @@ def check(
         list[str] | None,
         typer.Option(metavar="PATH", help="The manifests before the change: a folder, a file or -. May be repeated."),
     ] = None,
-    output: Annotated[
-        ManifestFormat | None, typer.Option("--output", "-o", help="Print the findings in a machine-readable format.")
-    ] = None,
+    output: Output = None,
     namespace: Annotated[str, typer.Option("--namespace", "-n", help="Namespace of objects without one.")] = "default",
 ) -> None:
     """Check manifests and their change as admission would, without a cluster or a registry.
@@ -396,9 +393,7 @@ def restore(
 
 def verify(
     topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")],
-    output: Annotated[
-        ManifestFormat | None, typer.Option("--output", "-o", help="Print the result in a machine-readable format.")
-    ] = None,
+    output: Output = None,
     timeout: Seconds = 3600,
     namespace: Namespace = None,
     context: Context = None,
@@ -422,9 +417,7 @@ def snapshot(name: GroupName, timeout: Seconds = 60, namespace: Namespace = None
 
 def snapshots(
     name: GroupName,
-    output: Annotated[
-        ManifestFormat | None, typer.Option("--output", "-o", help="Print the list in a machine-readable format.")
-    ] = None,
+    output: Output = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:

@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.browse.options import OfCluster, Output
-from sluice.cli.options import Context, Everywhere, ManifestOutput, Namespace, Seconds, add_commands
+from sluice.cli.browse.options import OfCluster
+from sluice.cli.options import Context, Everywhere, ManifestOutput, Namespace, Output, Seconds, add_commands
 
 
 def register(app: typer.Typer) -> None:

@@ -48,6 +48,11 @@ class ManifestFormat(StrEnum):
     JSON = "json"
 
 
+Output = Annotated[ManifestFormat | None, typer.Option("--output", "-o", help="Print in a machine-readable format.")]
+StreamOutput = Annotated[
+    ManifestFormat | None,
+    typer.Option("--output", "-o", help="json is the same as --json; yaml prints a document for each entry."),
+]
 ManifestOutput = Annotated[
     ManifestFormat | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
 ]

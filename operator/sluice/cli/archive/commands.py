@@ -8,10 +8,18 @@ from typing import Annotated, NamedTuple
 import typer
 
 from sluice.cli.kubectl_flags import PlainCommand, fail
-from sluice.cli.options import Context, ManifestFormat, Namespace, Seconds, add_commands, add_group
+from sluice.cli.options import (
+    Context,
+    ManifestFormat,
+    Namespace,
+    Output,
+    Seconds,
+    StreamOutput,
+    add_commands,
+    add_group,
+)
 
 ArchiveName = Annotated[str, typer.Argument(metavar="ARCHIVE", help="The Archive: NAME, or NAMESPACE/NAME.")]
-Output = Annotated[ManifestFormat | None, typer.Option("--output", "-o", help="Print in a machine-readable format.")]
 RootKeyFiles = Annotated[
     list[Path] | None,
     typer.Option("--root-key", metavar="FILE", help="File with the root key. During a rotation, give both."),
@@ -140,10 +148,7 @@ def read(
     end: Annotated[str, typer.Option("--to", metavar="BOUND", help="As --from, and not included.")] = "Latest",
     points: Annotated[bool, typer.Option("--points", help="List the restore points.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,
-    output: Annotated[
-        ManifestFormat | None,
-        typer.Option("--output", "-o", help="json is the same as --json; yaml prints a document for each entry."),
-    ] = None,
+    output: StreamOutput = None,
     allow_missing: Annotated[
         list[str] | None,
         typer.Option(metavar="OBJECT", help="Read without this object, if it doesn't decrypt. May be repeated."),

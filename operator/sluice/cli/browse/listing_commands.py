@@ -7,8 +7,8 @@ from urllib.parse import quote, unquote
 
 import typer
 
-from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName, Watch
-from sluice.cli.options import Context, Everywhere, ManifestFormat, Namespace, add_commands
+from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName, Watch
+from sluice.cli.options import Context, Everywhere, ManifestFormat, Namespace, Output, add_commands
 
 
 def _keep_whole(text: str) -> str:

@@ -8,8 +8,6 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.options import ManifestFormat
-
 TopicName = Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")]
 OfCluster = Annotated[
     str | None,
@@ -33,7 +31,6 @@ ConfigFile = Annotated[
         "--config", help="Instead of --user: file with librdkafka's configuration as JSON, as in Users' Secrets."
     ),
 ]
-Output = Annotated[ManifestFormat | None, typer.Option("--output", "-o", help="Print in a machine-readable format.")]
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Keep the view live, until Ctrl-C.")]
 
 

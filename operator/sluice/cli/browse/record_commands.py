@@ -8,9 +8,9 @@ from typing import Annotated, Final
 
 import typer
 
-from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName
+from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName
 from sluice.cli.kubectl_flags import fail
-from sluice.cli.options import Context, Namespace, add_commands
+from sluice.cli.options import Context, Namespace, Output, add_commands
 
 _USAGE: Final = 2
 

@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName
-from sluice.cli.options import Context, Namespace, add_commands
+from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName
+from sluice.cli.options import Context, Namespace, Output, add_commands
 from sluice.cli.quick_start import import_ahead
 from sluice.cli.replay import selection_options as selects
 

@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName, Watch
-from sluice.cli.options import Context, Namespace, add_commands
+from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName, Watch
+from sluice.cli.options import Context, Namespace, Output, add_commands
 
 _TIME = "a time (2026-11-01T14:00Z), a date, or so long ago (90m, 6h, 7d)"
 

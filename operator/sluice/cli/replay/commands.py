@@ -8,7 +8,17 @@ from typing import Annotated
 import typer
 
 from sluice.cli.browse.options import AsUser, ConfigFile
-from sluice.cli.options import Context, ManifestFormat, Namespace, add_commands, add_group, parse_seconds
+from sluice.cli.options import (
+    Context,
+    ManifestFormat,
+    ManifestOutput,
+    Namespace,
+    Output,
+    StreamOutput,
+    add_commands,
+    add_group,
+    parse_seconds,
+)
 from sluice.cli.replay import selection_options as selects
 
 Job = Annotated[str, typer.Argument(metavar="JOB", help="Name of the ReplayJob.")]
@@ -61,10 +71,7 @@ def audit(
     user: AuditUser = None,
     config: AuditConfig = None,
     as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,
-    output: Annotated[
-        ManifestFormat | None,
-        typer.Option("--output", "-o", help="json is the same as --json; yaml prints a document for each entry."),
-    ] = None,
+    output: StreamOutput = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
@@ -81,9 +88,7 @@ def report(
     job: Job,
     user: AuditUser = None,
     config: AuditConfig = None,
-    output: Annotated[
-        ManifestFormat | None, typer.Option("--output", "-o", help="Print the report in a machine-readable format.")
-    ] = None,
+    output: Output = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
@@ -288,9 +293,7 @@ def create(
             help="Can be repeated. With --schema Migrate: convert the values of version:N or id:N by this expression.",
         ),
     ] = None,
-    output: Annotated[
-        ManifestFormat | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
-    ] = None,
+    output: ManifestOutput = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
