@@ -58,11 +58,13 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: writes fail or are slow"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: writes are failing or slow"
           description: >-
-            {{ $value | humanizePercentage }} of the probe's records fail, or take more than 0.5 s to be written and read
-            back. At this rate, the error budget of a month (99.9 %) is used up within days: it burns 14.4 times too fast
-            over the last hour and the last five minutes, or 6 times too fast over the last six hours and the last 30 minutes.
+            {{ $value | humanizePercentage }} of the test records that Sluice writes to this cluster fail, or take more
+            than 0.5 s to be written and read back. The objective is that 99.9% succeed in time, and at this rate the
+            month's error budget will be used up within days. The share of failed or slow records is more than 14.4
+            times the allowed share over both the last hour and the last five minutes, or more than 6 times over both
+            the last six hours and the last 30 minutes.
           runbook_url: docs/runbooks/SluiceErrorBudgetBurn.md
       # A broker that is only being made has never worked: that it doesn't come up is told by SluiceObjectNotReady. Who
       # takes the lead counts from 0, so it is enough that any replica saw it work within a day, or that this alert
@@ -82,10 +84,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: broker {{ $labels.broker }} takes no writes"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: broker {{ $labels.broker }} isn't accepting writes"
           description: >-
-            For five minutes, no record that the probe wrote through this broker could be read back. The broker is down,
-            leads no partition, or refuses requests. Other brokers lead its partitions if they have copies.
+            For five minutes, Sluice hasn't been able to write a test record through this broker and read it back. The
+            broker is down, isn't the leader of any partition, or is rejecting requests. Other brokers take over its
+            partitions if they have in-sync replicas of them.
           runbook_url: docs/runbooks/SluiceBrokerDown.md
   - name: sluice-kafka
     rules:
@@ -98,10 +101,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: partitions take no writes"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: some partitions aren't accepting writes"
           description: >-
-            {{ $value }} partitions have no leader, or fewer replicas in sync than min.insync.replicas: producers
-            with acks=all are refused there.
+            {{ $value }} partitions have no leader, or have fewer in-sync replicas than min.insync.replicas requires.
+            Producers that use acks=all can't write to these partitions.
           runbook_url: docs/runbooks/SluicePartitionsUnavailable.md
       - alert: SluiceReplicasMissing
         expr: |
@@ -110,10 +113,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: replicas are missing"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: some partitions are under-replicated"
           description: >-
-            {{ $value }} partitions have had fewer replicas in sync than they should for 15 minutes: the next
-            failure may stop writes, and restarts of nodes wait.
+            {{ $value }} partitions have had replicas that are out of sync for 15 minutes. One more failure could stop
+            writes to these partitions, so Sluice postpones restarts of Kafka nodes until it is safe.
           runbook_url: docs/runbooks/SluiceReplicasMissing.md
       # Only controllers have this metric. When all of them are down, the brokers' metrics stand in for a count of 0.
       - alert: SluiceNoController
@@ -127,10 +130,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: no active controller"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }} has no single active controller"
           description: >-
-            {{ $value }} controllers report that they are the active controller, and it should be exactly one. Brokers go on
-            serving, but no partition gets another leader, and no topic is created.
+            {{ $value }} controllers report that they are the active controller, but there should be exactly one. The
+            brokers continue to serve clients, but Kafka can't elect new partition leaders or create topics.
           runbook_url: docs/runbooks/SluiceNoController.md
   - name: sluice-operator
     rules:
@@ -143,10 +146,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Sluice: the operator has no leader"
+          summary: "The Sluice operator has no leader"
           description: >-
-            Kafka goes on, but Sluice does nothing: it changes no topic, restarts no node and starts no replay. It probes
-            no broker either, so other alerts may be silent.
+            Kafka keeps running, but without a leader the operator doesn't change topics, restart Kafka nodes or start
+            replays. It doesn't run its health probe for the brokers either, so other alerts may fail to fire.
           runbook_url: docs/runbooks/SluiceWithoutLeader.md
       # Kafka's metrics come by another way than the operator's. Without them the alerts of sluice-kafka never fire.
       - alert: SluiceKafkaMetricsMissing
@@ -158,10 +161,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Namespace {{ $labels.namespace }}: no metrics of Kafka's nodes{{ with $labels.cluster }} of MessagingCluster {{ . }}{{ end }}"
+          summary: "Metrics are missing for the Kafka nodes{{ with $labels.cluster }} of MessagingCluster {{ . }}{{ end }} in Namespace {{ $labels.namespace }}"
           description: >-
-            For 15 minutes Prometheus has had no metrics of these nodes. Other alerts can't tell whether partitions take
-            writes, replicas are missing, or a controller is active.
+            Prometheus hasn't received metrics from these Kafka nodes for 15 minutes. Without these metrics, the alerts
+            for unavailable partitions, under-replicated partitions and a missing active controller can't fire.
           runbook_url: docs/runbooks/SluiceKafkaMetricsMissing.md
       # One series for each disk, whichever replica of the operator has measured it: its slope goes through all of them.
       - record: sluice:disk_free:bytes
@@ -179,10 +182,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the disk of broker {{ $labels.broker }} fills"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the disk of broker {{ $labels.broker }} is filling up"
           description: >-
-            {{ $value | humanizePercentage }} of the disk is free. At the pace of the last hours, the disk is full within
-            three days, or it is nearly full now. A broker whose disk is full stops.
+            {{ $value | humanizePercentage }} of the disk is free. The disk is either nearly full, or will be full
+            within three days at the rate of the last few hours. A broker stops when its disk is full.
           runbook_url: docs/runbooks/SluiceDiskFilling.md
       - alert: SluiceReconcileFailing
         expr: |
@@ -193,10 +196,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Sluice: {{ $labels.kind }} objects fail to be reconciled"
+          summary: "Sluice is failing to reconcile {{ $labels.kind }} objects"
           description: >-
-            The operator keeps failing with objects of this kind, because Kafka or the Kubernetes API doesn't answer or
-            because of a bug in Sluice. Or objects of this kind have been waiting in its queue for half an hour.
+            The operator repeatedly fails to reconcile objects of this kind, or its work queue for this kind hasn't been
+            empty for half an hour. The usual causes are that Kafka or the Kubernetes API server doesn't respond, or
+            that Sluice has a bug.
           runbook_url: docs/runbooks/SluiceReconcileFailing.md
       - alert: SluiceObjectNotReady
         expr: |
@@ -212,8 +216,8 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn't ready"
           description: >-
-            The object's condition Ready hasn't been True for 15 minutes. Or the operator hasn't checked the object for an
-            hour, though it checks each object every 15 minutes.
+            The object's Ready condition hasn't been True for 15 minutes, or the operator hasn't reconciled the object
+            for an hour. The operator normally reconciles every object at least every 15 minutes.
           runbook_url: docs/runbooks/SluiceObjectNotReady.md
       - alert: SluiceRollStuck
         expr: |
@@ -234,10 +238,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a roll or an upgrade doesn't come to its end"
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a rolling restart or an upgrade isn't finishing"
           description: >-
-            For an hour, no node has been restarted, no soak has run, and no broker has made progress in recovering its
-            logs or in catching up. Or an upgrade was rolled back, and Sluice doesn't try it again.
+            The rolling restart or upgrade has made no progress for an hour, or an upgrade was rolled back and won't be
+            retried automatically. Progress means that a Kafka node is restarted, an upgraded node is being monitored,
+            or a broker is recovering its logs or catching up.
           runbook_url: docs/runbooks/SluiceRollStuck.md
       - alert: SluiceMovesStuck
         expr: |
@@ -251,10 +256,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: a reassignment makes no progress"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: a partition reassignment isn't making progress"
           description: >-
-            {{ $value }} replicas have to move to other brokers. For three hours, none has arrived there, and their lag
-            hasn't fallen.
+            {{ $value }} replicas need to move to other brokers. In the last three hours, none of them has finished
+            moving, and their replication lag hasn't decreased.
           runbook_url: docs/runbooks/SluiceMovesStuck.md
       - alert: SluiceCertificateExpiring
         expr: |
@@ -267,9 +272,10 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a certificate in Secret {{ $labels.secret }} expires soon"
           description: >-
-            The certificate expires in {{ $value | humanizeDuration }}. Sluice renews certificates after two thirds of their
-            lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
-            CAs only if spec.keys gives them a lifetime: replace others yourself.
+            The certificate expires in {{ $value | humanizeDuration }}. Sluice normally renews a certificate after two
+            thirds of its lifetime, so check the Ready condition of the {{ $labels.kind }} to see what is preventing the
+            renewal. If the certificate is a CA, you have to replace it yourself, unless spec.keys specifies a lifetime
+            for that CA.
           runbook_url: docs/runbooks/SluiceCertificateExpiring.md
       # No "for": a client that runs for a few minutes each night is cut off too.
       - alert: SluiceLoginEnding
@@ -280,10 +286,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "User {{ $labels.namespace }}/{{ $labels.name }}: clients still use the login {{ $labels.login }}, which ends soon"
+          summary: "User {{ $labels.namespace }}/{{ $labels.name }}: clients still use the login {{ $labels.login }}, which will soon stop working"
           description: >-
-            The login was replaced, and ends at {{ $value | humanizeTimestamp }}. Kafka then refuses its clients. Restart
-            them with the present Secret: the User's condition Ready names them.
+            A rotation has replaced this login, and Kafka will reject clients that use it from
+            {{ $value | humanizeTimestamp }}. Restart these clients so that they load the current credentials from the
+            Secret. The User's Ready condition lists the affected clients.
           runbook_url: docs/runbooks/SluiceLoginEnding.md
       - alert: SluiceQuorumNotSpread
         expr: |
@@ -292,10 +299,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "One zone or machine has a majority of the controllers of {{ $labels.namespace }}/{{ $labels.name }}"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.name }}: a majority of the controllers are in one zone or on one Kubernetes node"
           description: >-
-            If it fails, Kafka has no quorum and elects no new leaders. The cluster's condition QuorumSpread names the
-            zone or machine, and the controllers.
+            If that zone or Kubernetes node fails, the controllers lose their quorum, and Kafka can't elect new
+            partition leaders. The cluster's QuorumSpread condition identifies the zone or node, and lists the
+            controllers.
           runbook_url: docs/runbooks/SluiceQuorumNotSpread.md
       - alert: SluicePartitionsOnTooFewRacks
         expr: |
@@ -306,10 +314,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.cluster }} has partitions on too few racks"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: some partitions aren't spread across enough zones or racks"
           description: >-
-            {{ $value }} partitions are in fewer zones or racks than they could be, and no replicas are being moved.
-            Losing one zone can stop writes to them. The cluster's condition PartitionsSpread names the topics.
+            The replicas of {{ $value }} partitions are spread across fewer zones or racks than they could be, and no
+            reassignment is in progress. If one zone fails, these partitions may stop accepting writes. The cluster's
+            PartitionsSpread condition lists the affected topics.
           runbook_url: docs/runbooks/SluicePartitionsOnTooFewRacks.md
       - alert: SluicePrincipalWithoutUser
         expr: |
@@ -318,10 +327,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.name }} has principals without a User"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.name }} has principals without a User object"
           description: >-
-            For 30 minutes, Kafka has had valid credentials whose User is gone, so Sluice can't rotate or revoke them.
-            The cluster's condition PrincipalsManaged names the principals.
+            For 30 minutes, Kafka has had valid credentials whose User object no longer exists, so Sluice can't rotate
+            or revoke them. The cluster's PrincipalsManaged condition lists the affected principals.
           runbook_url: docs/runbooks/SluicePrincipalWithoutUser.md
       - alert: SluiceConsumerGroupBehind
         expr: |
@@ -333,9 +342,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} falls behind in {{ $labels.topic }}"
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} is falling behind in topic {{ $labels.topic }}"
           description: >-
-            The group is {{ $value | humanizeDuration }} behind, and by more records than 15 minutes ago.
+            The consumer group is {{ $value | humanizeDuration }} behind, and it has more unread records than it had 15
+            minutes ago.
           runbook_url: docs/runbooks/SluiceConsumerGroupBehind.md
       # The operator computes burn rates from each group's own lagObjective, so these two rules fit every group.
       - alert: SluiceConsumerGroupBudgetBurnsFast
@@ -346,10 +356,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} uses its error budget fast"
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} is rapidly using up its error budget"
           description: >-
-            In the last hour the group used the error budget of its lag objective {{ $value | humanize }} times too fast,
-            and it still does. At this rate the budget of 30 days lasts about two days or less.
+            The group's lag has exceeded its objective too often in the last hour, including in the last five minutes.
+            The group is using its error budget {{ $value | humanize }} times as fast as allowed. At this rate, the
+            budget for 30 days would last about two days or less.
           runbook_url: docs/runbooks/SluiceConsumerGroupBudgetBurnsFast.md
       - alert: SluiceConsumerGroupBudgetBurns
         expr: |
@@ -359,10 +370,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} keeps using its error budget"
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} is steadily using up its error budget"
           description: >-
-            In the last six hours the group used the error budget of its lag objective {{ $value | humanize }} times too
-            fast, and it still does. At this rate the budget of 30 days lasts five days or less.
+            The group's lag has exceeded its objective too often in the last six hours, including in the last half hour.
+            The group is using its error budget {{ $value | humanize }} times as fast as allowed. At this rate, the
+            budget for 30 days would last five days or less.
           runbook_url: docs/runbooks/SluiceConsumerGroupBudgetBurns.md
       # One burst is growth for 15 minutes only, so it doesn't fire.
       - alert: SluiceDeadLettersGrowing
@@ -373,9 +385,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: dead letters of group {{ $labels.group }} pile up in {{ $labels.topic }}"
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: dead letters of group {{ $labels.group }} are accumulating in topic {{ $labels.topic }}"
           description: >-
-            The number of waiting dead letters has been growing for 30 minutes, and is {{ $value | humanize }} now.
+            The group's consumers keep failing to process records. The number of dead letters that are waiting to be
+            reprocessed has been growing for 30 minutes, and is now {{ $value | humanize }}.
           runbook_url: docs/runbooks/SluiceDeadLettersGrowing.md
       - alert: SluiceConsumerGroupLostRecords
         expr: |
@@ -389,10 +402,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} may skip or repeat records: {{ $labels.reason }}"
+          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} may skip or repeat records ({{ $labels.reason }})"
           description: >-
-            Within the last day, the group lost offsets, unconsumed records or dead letters. Its condition {{ $labels.type }}
-            says which.
+            Within the last day, the group lost committed offsets, unconsumed records or dead letters. See the
+            ConsumerGroup's {{ $labels.type }} condition for details.
           runbook_url: docs/runbooks/SluiceConsumerGroupLostRecords.md
       - alert: SluiceConsumerGroupUnprotected
         expr: |
@@ -407,9 +420,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }}: {{ $labels.type }} fails with {{ $labels.reason }}"
+          summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }}: the {{ $labels.type }} condition is failing ({{ $labels.reason }})"
           description: >-
-            For 30 minutes, Sluice has been unable to take the group's snapshots, or to watch its dead letters.
+            For 30 minutes, Sluice has been unable to take snapshots of the group's committed offsets, or to monitor the
+            group's dead letters.
           runbook_url: docs/runbooks/SluiceConsumerGroupUnprotected.md
       - alert: SluiceConsumerGroupStuck
         expr: |
@@ -422,7 +436,8 @@ groups:
         annotations:
           summary: "ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} is stuck in a partition"
           description: >-
-            Records arrive in a partition, and the group's members have committed nothing there for 15 minutes.
+            New records are arriving in a partition, but the group's members haven't committed an offset for that
+            partition in 15 minutes.
           runbook_url: docs/runbooks/SluiceConsumerGroupStuck.md
       - alert: SluiceUnconsumedAtRisk
         expr: |
@@ -433,8 +448,9 @@ groups:
         annotations:
           summary: "Topic {{ $labels.namespace }}/{{ $labels.name }}: unconsumed records may soon be deleted"
           description: >-
-            The oldest unconsumed record has used up half of untilConsumedBy.atMost, or a disk is nearly at
-            whileDiskBelow. The condition KeptUntilConsumed names the groups.
+            The oldest unconsumed record has used up half of the extra time that untilConsumedBy.atMost allows, or the
+            usage of a disk is close to the whileDiskBelow limit. The Topic's KeptUntilConsumed condition lists the
+            consumer groups that are behind.
           runbook_url: docs/runbooks/SluiceUnconsumedAtRisk.md
       - alert: SluiceRetentionPromiseBroken
         expr: |
@@ -444,10 +460,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} doesn't keep records as promised: {{ $labels.reason }}"
+          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} doesn't meet its retention guarantee ({{ $labels.reason }})"
           description: >-
-            Records were deleted before they were consumed, can be deleted before atLeast, or stay beyond atMost. The
-            Topic's condition {{ $labels.type }} has the details.
+            Records were deleted before they were consumed, may be deleted before the minimum retention (atLeast), or
+            are being kept beyond the maximum retention (atMost). See the Topic's {{ $labels.type }} condition for
+            details.
           runbook_url: docs/runbooks/SluiceRetentionPromiseBroken.md
       # A sample can miss a rare writer, so a finding counts for an hour.
       - alert: SluiceDeliveryNotKept
@@ -461,10 +478,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} may not deliver records as declared: {{ $labels.reason }}"
+          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} may not meet its delivery guarantee ({{ $labels.reason }})"
           description: >-
-            Its replication or a writer doesn't fit spec.delivery, or Sluice can't read the topic. The Topic's condition
-            {{ $labels.type }} has the details.
+            The topic's replication settings or one of its producers don't meet the guarantee in spec.delivery, or
+            Sluice can't read the topic to check it. See the Topic's {{ $labels.type }} condition for details.
           runbook_url: docs/runbooks/SluiceDeliveryNotKept.md
       - alert: SluiceKeysSplit
         expr: |
@@ -474,10 +491,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} has a writer with another partitioner"
+          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} has a producer that uses the wrong partitioner"
           description: >-
-            Within the last hour, a sample had records that another partitioner than spec.partitioner has placed. The
-            Topic's condition KeysFit names the writer.
+            Within the last hour, Sluice found records that aren't in the partition that spec.partitioner would choose
+            for their key. Records with the same key may therefore be in different partitions. The Topic's KeysFit
+            condition identifies the producer.
           runbook_url: docs/runbooks/SluiceKeysSplit.md
       - alert: SluiceSchemaRefused
         expr: |
@@ -488,10 +506,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }}: its schema isn't accepted: {{ $labels.reason }}"
+          summary: "The schema of Topic {{ $labels.namespace }}/{{ $labels.name }} wasn't accepted ({{ $labels.reason }})"
           description: >-
-            Sluice or the registry refuses the current version of the schema, or the subject lacks it. The condition
-            SchemaReady has the details. The topic itself is still managed.
+            Sluice or the schema registry rejected the current version of the schema, or this version isn't registered
+            under its subject. Sluice continues to manage the topic itself. See the Topic's SchemaReady condition for
+            details.
           runbook_url: docs/runbooks/SluiceSchemaRefused.md
       - alert: SluiceSchemaRegistryUnreachable
         expr: |
@@ -500,9 +519,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Topics in {{ $labels.namespace }} can't reach their schema registry"
+          summary: "Sluice can't reach the schema registry for the Topics in {{ $labels.namespace }}"
           description: >-
-            New versions of schemas aren't registered, and new replays that need a schema wait. Topics are still managed.
+            Sluice can't register new versions of schemas, and new replays that need a schema have to wait. Sluice
+            continues to manage the topics themselves.
           runbook_url: docs/runbooks/SluiceSchemaRegistryUnreachable.md
       - alert: SluiceHoldBroken
         expr: |
@@ -510,9 +530,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: held records were deleted"
+          summary: "RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: protected records were deleted"
           description: >-
-            Somebody has deleted records or a topic in Kafka despite the hold. The other records are still held.
+            Someone has deleted records or a topic in Kafka even though the hold protects them. The hold still protects
+            the remaining records.
           runbook_url: docs/runbooks/SluiceHoldBroken.md
       - alert: SluiceArchiveBehind
         expr: |
@@ -526,8 +547,9 @@ groups:
         annotations:
           summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} has no recent restore point"
           description: >-
-            The newest restore point is older than the Archive's spec.lateAfter, lacks a partition's recent records, or
-            has a wrong time. A disaster would cost all that came after it. The Archive's condition Ready says why.
+            The latest restore point is older than the Archive's spec.lateAfter allows, is missing a partition's recent
+            records, or has the wrong time. If the cluster were lost now, newer records couldn't be restored. See the
+            Archive's Ready condition for the cause.
           runbook_url: docs/runbooks/SluiceArchiveBehind.md
       - alert: SluiceArchiveIncomplete
         expr: |
@@ -547,10 +569,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} may lack records: {{ $labels.reason }}"
+          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} may be missing records ({{ $labels.reason }})"
           description: >-
-            Topics are left out, the copy of a new topic has taken six hours, offsets were missed, or a verification has
-            failed. The Archive's condition {{ $labels.type }} has the details.
+            The Archive is leaving out some topics, has been copying a new topic for six hours, has missed some offsets,
+            or has failed a verification. See the Archive's {{ $labels.type }} condition for details.
           runbook_url: docs/runbooks/SluiceArchiveIncomplete.md
       - alert: SluiceArchiveKeyRotated
         expr: |
@@ -560,8 +582,9 @@ groups:
         annotations:
           summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} needs a new backup of Vault"
           description: >-
-            Its root key got a new version {{ $value | humanizeDuration }} ago. Once the keyrings are under that version,
-            earlier backups of Vault open nothing of the archive. This alert ends a day after the rotation.
+            A new version of the archive's root key was created in Vault {{ $value | humanizeDuration }} ago. After
+            Sluice switches the archive to that version, older backups of Vault can't decrypt the archive, so back up
+            Vault again. This alert stops a day after the rotation.
           runbook_url: docs/runbooks/SluiceArchiveKeyRotated.md
       - alert: SluiceArchiveUnreadable
         expr: |
@@ -570,10 +593,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} can't be read as a restore or a replay reads it"
+          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }} can't be read for a restore or a replay"
           description: >-
-            Archiving goes on, but a restore or a replay from the archive would fail. The Archive's condition Readable
-            says which right is missing.
+            New records are still being archived, but a restore or a replay from this archive would fail. The Archive's
+            Readable condition shows which permission is missing.
           runbook_url: docs/runbooks/SluiceArchiveUnreadable.md
       - alert: SluiceArchiveLocksBehind
         expr: |
@@ -582,9 +605,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Locks of Archive {{ $labels.namespace }}/{{ $labels.name }} may have ended"
+          summary: "Archive {{ $labels.namespace }}/{{ $labels.name }}: object locks may have expired"
           description: >-
-            Held records, or objects that all records need, may be unlocked. The Archive's condition Locked says why.
+            Sluice hasn't extended the object locks in the bucket in time. Records that a RetentionHold protects, or
+            objects that are needed to read any record, may no longer be locked against deletion. See the Archive's
+            Locked condition for the cause.
           runbook_url: docs/runbooks/SluiceArchiveLocksBehind.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
@@ -601,10 +626,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has failed: {{ $labels.reason }}"
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has failed ({{ $labels.reason }})"
           description: >-
-            The replay failed or was refused within the last hour. The records that it copied are in the
-            target, each once. This alert ends one hour after the replay did.
+            The replay failed or was refused within the last hour. Any records that it already copied remain in the
+            target topic, without duplicates. This alert stops one hour after the failure.
           runbook_url: docs/runbooks/SluiceReplayFailed.md
       # A replay that keeps the rhythm of its source, or looks through its target first, may pass no offset for a long
       # time and be well: nothing tells it from one that is stuck, but for the time.
@@ -628,11 +653,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} doesn't go on: {{ $labels.reason }}"
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn't making progress ({{ $labels.reason }})"
           description: >-
-            For an hour, the replay has been waiting for an approval, for a group without members, for its cluster or for
-            its workers' pods. Or it runs and made no progress in that hour. With pace.original, skipPresent or
-            SkipSuperseded that can be normal: the runbook says how to find out.
+            For an hour, the replay has either been running without progress, or been waiting for an approval, for a
+            group's consumers to stop, for its cluster or for its worker pods. A long pause can be normal for a replay
+            that uses pace.original, skipPresent or SkipSuperseded, and the runbook explains how to check.
           runbook_url: docs/runbooks/SluiceReplayStuck.md
       # The series comes with its first count, so that no increase can be seen of it: what there was in the last hour is
       # compared with the hour before. It is a sum, since another replica counts from zero.
@@ -648,10 +673,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: somebody has skipped the approvals"
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: someone skipped the required approvals"
           description: >-
-            Within the last hour, somebody started a replay, an erasure or a restore without the approvals that it needs.
-            The Event GlassBroken and the audit log say who it was, and why. This alert ends after one hour.
+            Within the last hour, someone started a replay, an erasure or a restore without the required approvals. The
+            GlassBroken Event and the audit log show who did it, and why. This alert stops after one hour.
           runbook_url: docs/runbooks/SluiceGlassBroken.md
       # A counter that comes with its first count, like the one above.
       - alert: SluiceAuditIncomplete
@@ -666,9 +691,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the audit log has a gap: {{ $labels.cause }}"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the audit log has a gap ({{ $labels.cause }})"
           description: >-
-            Within the last hour, Sluice found that somebody had shortened, emptied or deleted the audit log (FactsLost),
-            or it deleted records and couldn't write the entry (NotRecorded). An Event has the details. This alert ends
-            after one hour.
+            Within the last hour, Sluice found that entries are missing from the audit log. The cause FactsLost means
+            that someone shortened the log's retention, deleted records from it, or deleted it. The cause NotRecorded
+            means that Sluice deleted records or changed a password, but couldn't write the entry. An Event has the
+            details, and this alert stops after one hour.
           runbook_url: docs/runbooks/SluiceAuditIncomplete.md
