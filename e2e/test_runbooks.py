@@ -21,9 +21,9 @@ ANSWERS: Final = ("grep", "kubectl sluice", "  # if ")
 
 
 def commands() -> Iterator[tuple[str, str]]:
-    """What pages say under "Look": the alert, and the line with its comment."""
+    """The commands under "Diagnose the problem": the alert, and the line with its comment."""
     for page in sorted(PAGES.glob("*.md")):
-        look = page.read_text().partition("\n## Look\n")[2].partition("\n## ")[0]
+        look = page.read_text().partition("\n## Diagnose the problem\n")[2].partition("\n## ")[0]
         found = [line for block in look.split("```")[1::2] for line in block.splitlines() if line]
         assert found, f"{page.name} has no command to look with"
         yield from ((page.stem, line) for line in found)

@@ -238,7 +238,7 @@ async def test_an_object_in_trouble_leads_to_its_events_and_its_runbook(here: Wo
         expect(card(page, "What to do")).to_contain_text(f"kubectl -n {here.namespace} describe topics.sluice.dev")
         expect(card(page, "Manifest")).to_contain_text("<b>nothing</b>")
         page.get_by_role("link", name="Troubleshooting").click()
-        expect(page.get_by_role("heading", name="Topic", exact=True)).to_be_in_viewport()
+        expect(page.get_by_role("heading", name="SchemaInvalid", exact=True)).to_be_in_viewport()
         page.go_back()
         page.get_by_role("link", name="Runbook").click()
         expect(page.get_by_role("heading", level=1)).to_have_text("SluiceSchemaRefused")

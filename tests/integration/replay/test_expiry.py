@@ -47,7 +47,7 @@ async def suspended(here: World, kafka: KafkaCluster, folder: Path) -> tuple[Key
 async def test_positions_that_expire_while_no_operator_runs_end_it_and_the_rest_is_copied_as_documented(
     there: World, forgetful: KafkaCluster, tmp_path: Path
 ) -> None:
-    """See "PositionLost" in docs/guides/replay-troubleshooting.md."""
+    """See "PositionLost" in docs/troubleshooting/replays.md."""
     key, source, target = await suspended(there, forgetful, tmp_path / "one")
     copied, (_, group) = await whole(forgetful, target), run_of(there, key)
     assert 0 < len(copied) < COUNT

@@ -604,10 +604,10 @@ async def test_a_failed_replay_has_its_newest_events_and_its_runbook_or_says_why
     path = "/api/object?namespace=shop&kind=ReplayJob&name=night"
     shown = json.loads((await ask(path))[1])
     ((trouble,), events) = shown["troubles"], shown["events"]
-    assert (trouble["runbook"], trouble["page"]) == (
-        "runbooks/SluiceReplayFailed.md",
-        "guides/replay-troubleshooting.md",
-    )
+    assert (trouble["runbook"], trouble["page"]) == ("runbooks/SluiceReplayFailed.md", "troubleshooting/replays.md")
+    assert trouble["heading"] == "WorkerFailed"
+    assert "`backoffLimit`" in trouble["cause"]
+    assert trouble["remedy"].startswith("Fix the error")
     assert (events[0]["uid"], len(events), shown["notes"][0][:27]) == ("e51", 50, "2 older Events are left out")
     objects.forbidden = {"Event"}
     shown = json.loads((await ask(path))[1])
@@ -616,5 +616,6 @@ async def test_a_failed_replay_has_its_newest_events_and_its_runbook_or_says_why
 
 def test_every_reason_has_advice_and_every_runbook_that_is_named_is_in_the_package():
     assert [reason for reason in Reason if not find_advice(reason)["remedy"]] == []
+    assert find_advice("OfALaterRelease")["page"] in read_manual()
     replays = [find_runbook("ReplayJob", "Refused", has_ended=ended) for ended in (True, False)]
     assert {*replays, *(f"runbooks/{name}.md" for name in RUNBOOKS)} <= read_manual().keys()

@@ -1,49 +1,67 @@
-"""Whoever looks a reason or a message up finds it, and what to do about it."""
+"""A reader who looks up a reason or a message in the troubleshooting pages finds it, and what to do about it."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from typing import Final
+from pathlib import Path
+from typing import Final, NamedTuple
 
 import pytest
 
 from sluice.api.reasons import Reason
+from tests.support import docs
 from tests.support.docs import ROOT
 
-PAGES: Final = [
-    (ROOT / "docs" / "guides" / name).read_text(encoding="utf-8")
-    for name in ("troubleshooting.md", "replay-troubleshooting.md")
-]
+INDEX: Final = ROOT / "docs" / "troubleshooting" / "README.md"
+PAGES: Final = {path: path.read_text(encoding="utf-8") for path in sorted(INDEX.parent.glob("*.md"))}
 SOURCE: Final = "\n".join(path.read_text(encoding="utf-8") for path in (ROOT / "operator" / "sluice").rglob("*.py"))
 OF_THE_SYSTEM: Final = {"Name or service not known", "Connect call failed", "certificate verify failed"}
 """Messages of Python and the operating system."""
 
 
-def rows() -> list[list[str]]:
-    """Rows of the tables of reasons: reason, cause, what to do."""
-    sections = [page.partition("## Reasons\n")[2].partition("\n## ")[0] for page in PAGES]
-    found = [line.strip("|").split("|") for text in sections for line in text.splitlines() if line.startswith("| `")]
-    return [[cell.strip() for cell in cells] for cells in found]
+class Entry(NamedTuple):
+    """The section about one reason."""
+
+    reason: str
+    page: Path
+    paragraphs: list[str]
+
+
+ENTRIES: Final = [
+    Entry(reason, page, body.strip().split("\n\n"))
+    for page, text in PAGES.items()
+    for reason, body in re.findall(r"^### `(\w+)`\n(.*?)(?=^#|\Z)", text, re.MULTILINE | re.DOTALL)
+]
 
 
 def messages() -> list[str]:
-    """What tables quote of messages."""
-    tables = [table for page in PAGES for table in page.split("| the message has |")[1:]]
+    """The parts of messages that tables quote in their first column."""
+    tables = [table for text in PAGES.values() for table in text.split("| The message includes |")[1:]]
     lines = [line for table in tables for line in table.partition("\n\n")[0].splitlines()[2:]]
     return [quoted for line in lines for quoted in re.findall(r"`([^`]+)`", line.split("|")[1])]
 
 
-def test_every_reason_has_one_row_and_no_row_is_about_another() -> None:
-    listed = Counter(cells[0].strip("`") for cells in rows())
-    assert listed == Counter(reason.value for reason in Reason)
+def test_every_reason_has_one_entry_and_no_entry_is_about_another() -> None:
+    assert Counter(entry.reason for entry in ENTRIES) == Counter(reason.value for reason in Reason)
 
 
-@pytest.mark.parametrize("reason", list(Reason))
-def test_a_row_has_the_cause_and_what_to_do(reason: Reason) -> None:
-    (cells,) = (cells for cells in rows() if cells[0] == f"`{reason.value}`")
-    assert len(cells) == 3
-    assert all(cells)
+@pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.reason)
+def test_an_entry_starts_with_the_cause_and_what_to_do(entry: Entry) -> None:
+    """The dashboard shows these two paragraphs, and expects each of them on one line."""
+    cause, remedy, *_ = entry.paragraphs
+    assert re.fullmatch(r"[A-Z].+\.", cause)
+    assert re.fullmatch(r"\*\*What to do:\*\* .+\.", remedy)
+
+
+def test_the_index_links_every_reason_to_its_entry_in_alphabetical_order() -> None:
+    listed = re.findall(r"\[`(\w+)`\]\(([^)]+)\)", PAGES[INDEX].partition("\n## Find the page for a reason\n")[2])
+    entries = sorted(ENTRIES, key=lambda entry: entry.reason.lower())
+    assert listed == [(entry.reason, f"{entry.page.name}#{entry.reason.lower()}") for entry in entries]
+
+
+def test_the_index_links_to_every_page() -> None:
+    assert PAGES.keys() - {INDEX} <= {link.path for link in docs.links(INDEX) if not link.anchor}
 
 
 def test_messages_are_quoted_as_the_operator_writes_them() -> None:

@@ -14,7 +14,10 @@ from typing import Final
 from sluice.api.reasons import Reason
 
 _COPY: Final = "generated/manual.json"
-_TROUBLESHOOTING: Final = ("guides/troubleshooting.md", "guides/replay-troubleshooting.md")
+_DIRECTORIES: Final = ("troubleshooting", "runbooks")
+"""The directories of ``docs`` that are copied. ``page/markdown.js`` links only to pages in these."""
+_FIRST_PAGE: Final = "troubleshooting/README.md"
+_REMEDY: Final = "**What to do:** "
 RUNBOOKS: Final = {
     "SluiceArchiveBehind": (Reason.ARCHIVE_BEHIND, Reason.PARTITIONS_STUCK, Reason.CLOCK_SKEW),
     "SluiceArchiveIncomplete": (
@@ -65,7 +68,7 @@ def files() -> dict[Path, str]:
     package = Path(__file__).resolve().parent
     root = package.parents[3]
     docs = root / "docs"
-    paths = [*(docs / name for name in _TROUBLESHOOTING), *sorted((docs / "runbooks").glob("*.md"))]
+    paths = [path for directory in _DIRECTORIES for path in sorted((docs / directory).glob("*.md"))]
     pages = {path.relative_to(docs).as_posix(): path.read_text(encoding="utf-8").splitlines() for path in paths}
     return {package.relative_to(root) / _COPY: json.dumps(pages, indent=1, ensure_ascii=False) + "\n"}
 
@@ -78,16 +81,17 @@ def read_manual() -> dict[str, list[str]]:
 
 
 def find_advice(reason: str) -> dict[str, str | None]:
-    """The row of a reason in the troubleshooting guides, with its page and heading; without a row, only a page."""
-    for page in _TROUBLESHOOTING:
-        heading = None
-        for line in read_manual()[page]:
-            if line.startswith("##"):
-                heading = line.lstrip("# ")
-            elif line.startswith(f"| `{reason}` |"):
-                _, cause, remedy = line.strip("| ").split(" | ")
-                return {"page": page, "heading": heading, "cause": cause, "remedy": remedy}
-    return {"page": _TROUBLESHOOTING[0], "heading": None, "cause": None, "remedy": None}
+    """The troubleshooting entry of a reason, with its page and heading. For an unknown reason, only the first page.
+
+    An entry is a heading with the reason in code font, a paragraph with the cause, and a paragraph that starts with
+    "What to do:". Each paragraph is one line. ``tests/unit/docs/test_troubleshooting.py`` checks this form.
+    """
+    heading = f"### `{reason}`"
+    for page, lines in read_manual().items():
+        if heading in lines:
+            cause, remedy, *_ = filter(None, lines[lines.index(heading) + 1 :])
+            return {"page": page, "heading": reason, "cause": cause, "remedy": remedy.removeprefix(_REMEDY)}
+    return {"page": _FIRST_PAGE, "heading": None, "cause": None, "remedy": None}
 
 
 def find_runbook(kind: str, reason: str, *, has_ended: bool) -> str | None:

@@ -90,7 +90,7 @@ def _summarise_event(event: Body) -> dict[str, Any]:
 
 
 def _advise(body: Body, now: datetime) -> list[dict[str, Any]]:
-    """Each trouble with the doctor's next command, its row of the troubleshooting guide, and its runbook."""
+    """Each trouble with the doctor's next command, its troubleshooting entry, and its runbook."""
     findings = {finding.reason: finding for finding in diagnose_object(body, now)}
     advised = []
     for trouble in list_troubles(body, now):

@@ -5,7 +5,7 @@ import { address } from "./state.js";
 
 const INLINE = /(`[^`]+`|\[[^\]]+\]\([^)]+\)|\*\*[^*]+\*\*|\*[^*\s][^*`]*\*)/;
 const ITEM = /^(-|\d+\.) /;
-const INCLUDED = /^(runbooks\/|guides\/(replay-)?troubleshooting\.md$)/;
+const INCLUDED = /^(runbooks|troubleshooting)\//;
 
 export const anchorOf = (heading) => heading.toLowerCase().replace(/[^\w -]/g, "").replaceAll(" ", "-");
 export const manualAddress = (page, section) => address(["manual", ...page.split("/")], { section });

@@ -63,7 +63,7 @@ export function manualView(page) {
   const state = remember("manual", {}), { section } = route.query;
   return loaded(live("manual", {}, 86_400), ({ pages }) => {
     if (!Object.hasOwn(pages, page)) {
-      return h(".card", empty("No such page", "The dashboard has only the runbooks and the troubleshooting guides."));
+      return h(".card", empty("No such page", "The dashboard has only the runbooks and the troubleshooting pages."));
     }
     if (state.section !== section) {
       state.section = section;
