@@ -18,7 +18,7 @@ class Suite:
     """Tests of one subject.
 
     Attributes:
-        minutes: on two cores, after ``make test``; ``bench/README.md`` says how they were measured.
+        minutes: on two cores, after ``make test``; ``docs/development/testing.md`` says how they were measured.
         tests: folders, files, or ``file::function``. A test belongs to the suite that names it most closely.
         sources: patterns of the files that it is about. They decide which suites CI runs first.
     """

@@ -158,7 +158,7 @@ class Kind:
         except ClusterError as error:
             lines.append(f"Its remains aren't deleted: {error}")
         if workers:
-            lines.append("Several nodes may need higher limits of inotify: see docs/e2e.md")
+            lines.append("Several nodes may need higher limits of inotify: see docs/development/e2e.md")
         return "\n".join([*lines, f"kind's whole output and the nodes' logs are in {FAILURE_LOGS}"])
 
     def _resume(self, found: Sequence[NodeContainer]) -> None:

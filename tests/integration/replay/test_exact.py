@@ -15,7 +15,7 @@ from tests.support.kafka import KafkaCluster
 
 DAY = 86_400_000
 REPLAYS = int(os.environ.get("SLUICE_TEST_REPLAYS", "60"))
-"""How many replays are drawn. DEVELOPMENT.md says how to have more."""
+"""How many replays are drawn. docs/development/testing.md says how to have more."""
 FIRST = int(os.environ.get("SLUICE_TEST_FIRST_REPLAY") or 0)
 """Number of the first, by which it is drawn; others follow."""
 SIDE_BY_SIDE = 100

@@ -39,7 +39,7 @@ from tests.integration.support.replay import (
 from tests.support.kafka import KafkaCluster
 
 KILLS = int(os.environ.get("SLUICE_TEST_KILLS", "20"))
-"""How often a worker is killed in the middle. DEVELOPMENT.md says how to have it more often."""
+"""How often a worker is killed in the middle. docs/development/testing.md says how to have it more often."""
 
 
 @pytest.mark.parametrize("codec", ["none", "gzip", "snappy", "lz4", "zstd"])

@@ -150,7 +150,8 @@ def test_a_command_that_does_not_exist_would_be_noticed(command: str) -> None:
 def test_the_manual_lists_every_guide() -> None:
     manual = ROOT / "docs" / "README.md"
     listed = {link.path for link in docs.links(manual)}
-    assert {*manual.parent.glob("*.md"), *(manual.parent / "guides").glob("*.md")} - {manual} <= listed
+    pages = {page for folder in (".", "guides", "development") for page in (manual.parent / folder).glob("*.md")}
+    assert pages - {manual} <= listed
 
 
 def test_the_reference_lists_every_page_of_its_own() -> None:
@@ -159,17 +160,6 @@ def test_the_reference_lists_every_page_of_its_own() -> None:
 
 
 def test_the_page_on_scenarios_lists_every_module() -> None:
-    page = (ROOT / "docs" / "e2e.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "development" / "e2e.md").read_text(encoding="utf-8")
     modules = {path.stem.removeprefix("test_") for path in (ROOT / "e2e").glob("test_*.py")}
     assert set(re.findall(r"^\| `(\w+)` \| ", page.partition("\n## ")[0], re.MULTILINE)) == modules
-
-
-def test_the_developers_index_names_only_files_that_exist() -> None:
-    index = (ROOT / "DEVELOPMENT.md").read_text(encoding="utf-8").split("## Index of files")[1]
-    rows = re.findall(r"^\| `([\w/]+)` \|(.*)", index, re.MULTILINE)
-    named = [(folder, file) for folder, text in rows for file in re.findall(r"`([\w/]+\.py)`", text)]
-    package = ROOT / "operator" / "sluice"
-    assert named
-    assert [
-        (at, file) for at, file in named if not (package / at / file).exists() and not (package / file).exists()
-    ] == []

@@ -11,7 +11,7 @@ from tests.simulation.themes import LENGTHS, THEMES, TURNS
 
 def test_each_spec_field_is_drawn_or_has_a_reason():
     forgotten = list_fields().keys() - read_witnesses().keys() - UNDRAWN.keys()
-    assert not forgotten, "see 'Blind spots' in DEVELOPMENT.md"
+    assert not forgotten, "see 'Cover a new field' in docs/development/simulation.md"
 
 
 def test_the_lists_name_only_fields_and_themes_that_exist_and_each_field_once():
