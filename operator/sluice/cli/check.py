@@ -83,7 +83,8 @@ def run_check(sources: Sequence[str], against: Sequence[str], namespace: str, ou
             new.report(finding, key)
     for key in old.bodies if new.is_whole else ():
         if key not in new.places:
-            new.report(change.describe_removal(key), key, old.places[key])
+            for finding in change.check_removal(key):
+                new.report(finding, key, old.places[key])
     changed = sum(key not in new.bodies or change.is_changed(key) for key in new.places)
     counts = Counter(found["level"] for found in new.findings)
     code = 1 if counts[CheckLevel.ERROR] else 3 if counts[CheckLevel.INCOMPLETE] else 0

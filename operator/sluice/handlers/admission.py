@@ -14,11 +14,11 @@ from typing import Any, Final
 import kopf
 
 from sluice.api.base import GROUP
-from sluice.handlers.dispatch import Dispatcher
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
+from sluice.plan.admission_requests import annotations_of
+from sluice.plan.admission_review import AdmissionVerdict
 from sluice.plan.approval import REQUESTED_BY
-from sluice.plan.cluster.spec_conflicts import known_conflicts
 
 INVALID: Final = 422
 FORBIDDEN: Final = 403
@@ -38,31 +38,12 @@ class ReviewedAction:
     name: str = ""
 
 
-def admit_or_refuse(
-    dispatcher: Dispatcher,
-    body: Mapping[str, Any],
-    old: Mapping[str, Any] | None,
-    *,
-    dryrun: bool = False,
-    warnings: list[str] | None = None,
-    **_: Any,
-) -> None:
-    """Raise `kopf.AdmissionError` if the object must be refused; add to ``warnings`` otherwise.
-
-    In a ``dryrun``, conflicts with other objects are only warnings: GitOps tools try each object alone, and the same
-    sync may change the others.
-    """
-    new, before = dict(body), dict(old) if old else None
-    refusals = dispatcher.refusals(new, before)
-    if dryrun and refusals:
-        alone = dispatcher.refusals(new, before, alone=True)
-        if warnings is not None:
-            warnings += [f"{refusal}. A real apply is refused" for refusal in refusals if refusal not in alone]
-        refusals = alone
-    if refusals:
-        raise kopf.AdmissionError("; ".join(refusals), code=INVALID)
+def enforce_verdict(verdict: AdmissionVerdict, warnings: list[str] | None = None, *, code: int = INVALID) -> None:
+    """Add a verdict's warnings to those of the response, and raise `kopf.AdmissionError` if it has refusals."""
     if warnings is not None:
-        warnings += sorted(known_conflicts(new) & known_conflicts(before))
+        warnings += verdict.warnings
+    if verdict.refusals:
+        raise kopf.AdmissionError("; ".join(verdict.refusals), code=code)
 
 
 def record_requester(
@@ -111,11 +92,6 @@ async def is_allowed(kube: Kube, userinfo: Mapping[str, Any], attributes: Review
             code=_UNKNOWN,
         ) from error
     return bool((answer.get("status") or {}).get("allowed"))
-
-
-def annotations_of(body: Mapping[str, Any] | None) -> Mapping[str, str]:
-    """The annotations of an object; empty for None."""
-    return ((body or {}).get("metadata") or {}).get("annotations") or {}
 
 
 def keep_annotation(body: Mapping[str, Any], patch: MutableMapping[str, Any], name: str, value: str | None) -> None:

@@ -13,29 +13,28 @@ from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.erasure import ERASURE
 from sluice.api.kind import Kind
 from sluice.api.replay import REPLAY_JOB
-from sluice.engine.restore.planning import RESTORE
 from sluice.engine.runtime.conditions import format_time
 from sluice.handlers.admission import (
     FORBIDDEN,
     INVALID,
-    annotations_of,
+    enforce_verdict,
     keep_annotation,
     record_requester,
     require_verb,
 )
 from sluice.kube.client import Kube
+from sluice.plan.admission_requests import annotations_of, find_effective_claims, review_claims
 from sluice.plan.approval import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
     REQUESTED_BY,
     claim_annotation,
     explain_refused_claim,
-    explain_restored_claim,
-    find_claims,
     plan_hash,
     service_account_refusal,
 )
 from sluice.plan.replay.control import STEERED_BY, update_control_record
+from sluice.plan.restore.frozen_plan import RESTORE
 from sluice.plan.spec_mistakes import times_without_zone
 
 
@@ -93,11 +92,8 @@ async def check_approver(
     made_by = before.get(REQUESTED_BY) if old else user
     planned = plan_hash((old or {}).get("status") or {})
     known = {name: before.get(name) for name in (APPROVED_BY, GLASS_BROKEN_BY)}
-    for verb, text in find_claims(annotations_of(body), before).items():
-        if old is None and (why := explain_restored_claim(verb, text, annotations_of(body), of)) is not None:
-            if warnings is not None:
-                warnings.append(why)
-            continue
+    enforce_verdict(review_claims(body, old, of), warnings)
+    for verb, text in find_effective_claims(body, old, of).items():
         if (why := explain_refused_claim(verb, text, user, made_by, planned, of)) is not None:
             raise kopf.AdmissionError(why, code=INVALID)
         if (why := service_account_refusal(verb, user, service_accounts)) is not None:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from sluice.api.objects import KINDS, Cluster, InvalidSpecError, Key, key_of, parse, ready_condition
+from sluice.api.objects import KINDS, Key, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import call_in_chunks
 from sluice.engine.runtime.index import Index, IndexChange
@@ -16,12 +15,13 @@ from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
 from sluice.manifests import names
 from sluice.manifests.labels import CLUSTER, owner_label
-from sluice.plan.admission import ClusterView, find_warnings, list_refusals
-from sluice.plan.ownership import find_meant_cluster, name_in_kafka
-from sluice.plan.settings.without_cluster import warn_of_unfinished_changes
-from sluice.plan.text import format_count
-from sluice.plan.window.admission import warn_of_long_windows
-from sluice.plan.window.lookup import DeletionWindows, parse_windows
+from sluice.plan.admission_review import (
+    AdmissionVerdict,
+    build_view,
+    find_cluster_key,
+    review_spec,
+    warn_of_cluster_deletion,
+)
 
 _OWNERS: Final = {CLUSTER if kind == "MessagingCluster" else owner_label(kind): kind for kind in KINDS}
 """Kinds by the label that names an object's owner."""
@@ -80,76 +80,19 @@ class Dispatcher:
                 self._workers.enqueue(key, _SETTLE)
         await self._workers.wait_for_room()
 
-    def refusals(self, body: Mapping[str, Any], old: Mapping[str, Any] | None, *, alone: bool = False) -> list[str]:
-        """The reasons to refuse an object at admission, if any. With ``alone``, other objects are ignored."""
-        new = _add_name(body)
-        view = ClusterView() if alone else self._view(new)
-        former, _ = self._find_cluster(new, (old or {}).get("spec"))
-        if former not in (None, self._find_cluster(new, new.get("spec"))[0]) and former and self._index.get(former):
-            view = replace(view, former_cluster=former)  # its status may not say yet that Sluice has found it
-        return list_refusals(new, old, view)
+    def review(self, body: Body, old: Body | None, *, dry_run: bool = False) -> AdmissionVerdict:
+        """Review the spec of an object that is being written, with the other objects in the index."""
+        named = _add_name(body)
+        return review_spec(named, old, build_view(named, old, self._index), datetime.now(UTC), dry_run=dry_run)
 
-    def typo_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
-        """Admission warnings about values, names and cluster references that are probably mistakes."""
-        new = _add_name(body)
-        key, _ = self._find_cluster(new, new.get("spec"))
-        is_missing = key is not None and self._index.get(key) is None
-        clusters = self._index.list("MessagingCluster") if is_missing else ()
-        meant = find_meant_cluster(key, new["metadata"]["namespace"], clusters) if key is not None else None
-        return [*find_warnings(new, old, self._view(new)), *([f"{key} doesn't exist, but {meant}"] if meant else [])]
-
-    async def has_newer_cluster(self, body: Mapping[str, Any]) -> bool:
+    async def has_newer_cluster(self, body: Body) -> bool:
         """Read the object's MessagingCluster again; True if the index was outdated, as within one ``kubectl apply``."""
-        key, _ = self._find_cluster(body, body.get("spec"))
+        key = find_cluster_key(body.get("spec"), body["metadata"]["namespace"])
         return key is not None and await self._resync.refresh_object(key)
 
-    def window_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
-        """Warnings for an object that is admitted: deletion windows for which a disk may have no room."""
-        return list(warn_of_long_windows(body, old, self._find_cluster(body, body.get("spec"))[1], datetime.now(UTC)))
-
     def deletion_warnings(self, cluster: Key) -> list[str]:
-        """The admission warning for deleting a MessagingCluster that other objects still refer to."""
-        numbers = {kind: len(self._index.of_cluster(cluster, kind)) for kind in KINDS}
-        users = ", ".join(format_count(number, kind) for kind, number in numbers.items() if number)
-        consequence = (
-            "Without the cluster, deleting them changes nothing in Kafka: a User keeps its access, and a topic its"
-            " records. Apply the cluster again before you delete them"
-        )
-        if not users:
-            return []
-        bodies = [body for kind in ("DeletedTopic", "Erasure") for body in self._index.of_cluster(cluster, kind)]
-        return [f"{cluster} is still used by {users}. {consequence}", *warn_of_unfinished_changes(bodies)]
-
-    def _view(self, body: Mapping[str, Any]) -> ClusterView:
-        spec = body.get("spec") or {}
-        if body["kind"] == "MessagingCluster":
-            topics, deleted = (self._index.of_cluster(key_of(body), kind) for kind in ("Topic", "DeletedTopic"))
-            dependents = [other for kind in KINDS for other in self._index.of_cluster(key_of(body), kind)]
-            return ClusterView(topics=topics, windows=parse_windows(deleted), dependents=dependents)
-        key, cluster = self._find_cluster(body, spec)
-        if key is None:
-            return ClusterView()
-        if body["kind"] != "Topic":
-            return ClusterView(cluster, target=self._find_cluster(body, spec.get("target"))[1])
-        neighbours = []
-        for other in self._index.named_like(key, "Topic", name_in_kafka(body)):
-            try:
-                neighbours.append(parse(other))
-            except InvalidSpecError:
-                continue
-        windows = DeletionWindows(self._index.claiming(key, "DeletedTopic", [name_in_kafka(body)]))
-        return ClusterView(cluster, neighbours, windows=windows.of(key, name_in_kafka(body), None))
-
-    def _find_cluster(self, body: Mapping[str, Any], part: Any) -> tuple[Key | None, Cluster | None]:
-        """The key of the ``clusterRef`` in ``part`` of a spec, and that cluster if it exists and can be parsed."""
-        reference = part.get("clusterRef") if isinstance(part, Mapping) else None
-        if not isinstance(reference, Mapping) or not isinstance(reference.get("name"), str):
-            return None, None
-        key = Key("MessagingCluster", reference.get("namespace") or body["metadata"]["namespace"], reference["name"])
-        try:
-            return key, self._index.resource(key)
-        except InvalidSpecError:
-            return key, None
+        """The admission warnings for deleting a MessagingCluster that other objects still refer to."""
+        return warn_of_cluster_deletion(cluster, self._index)
 
     def _on_index_change(
         self, key: Key, change: IndexChange, before: Mapping[str, Any] | None, after: Mapping[str, Any] | None

@@ -48,13 +48,14 @@ async def admit_expressions(
         return [], []
     try:
         async with asyncio.timeout(_CHECK_SECONDS):
-            refusals, warnings = await _check(context, resync, spec, body)
+            found = await _check(context, resync, spec, body)
     except TimeoutError:
         return [], [f"{_UNCHECKED}: the check took more than {_CHECK_SECONDS:g} s"]
     except (UserError, WaitingError) as error:
         return [], [f"{_UNCHECKED}: {error.message}"]
     if old is not None:
-        return [], [*refusals, *warnings]
+        return found.for_existing_job()
+    refusals, warnings = found
     if dryrun and refusals and not check_expressions(spec, {}).refusals:
         return [], [*(f"a real apply is refused: {refusal}" for refusal in refusals), *warnings]
     return refusals, warnings

@@ -8,16 +8,15 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 import kopf
-from pydantic import ValidationError
 
 from sluice.api.base import GROUP, VERSION
-from sluice.api.retention_hold import RELEASE_ANNOTATION, RETENTION_HOLD, RetentionHoldSpec
+from sluice.api.retention_hold import RETENTION_HOLD
 from sluice.engine.hold.refusal import check_hold_topics
 from sluice.engine.runtime.reconciler import Context
-from sluice.handlers.admission import INVALID, annotations_of, keep_annotation, record_requester, require_verb
+from sluice.handlers.admission import INVALID, enforce_verdict, keep_annotation, record_requester, require_verb
 from sluice.kube.client import Kube
-from sluice.plan.hold.refusal import explain_refused_hold
-from sluice.plan.hold.release import RELEASED_BY, HoldRelease, explain_bad_reason
+from sluice.plan.admission_requests import annotations_of, find_release_request, read_hold_spec, review_hold
+from sluice.plan.hold.release import RELEASED_BY, HoldRelease
 from sluice.plan.times import format_time
 
 _PLURAL: Final = RETENTION_HOLD.plural
@@ -37,7 +36,7 @@ async def check_topics(context: Context, body: Mapping[str, Any], warnings: list
 
     A dry run only gets a warning: the same apply may create the Topics.
     """
-    spec = _spec(body)
+    spec = read_hold_spec(body)
     verdict = await check_hold_topics(context, spec, body["metadata"]["namespace"]) if spec else None
     if verdict is None:
         return
@@ -55,25 +54,14 @@ async def authorize_hold(
 ) -> None:
     """Raise `kopf.AdmissionError` unless the user has the RBAC verb ``hold`` or ``release``; record a release."""
     now = datetime.now(UTC)
+    enforce_verdict(review_hold(body, old, now))
     if old is None:
-        if (spec := _spec(body)) is not None and (why := explain_refused_hold(spec, now)) is not None:
-            raise kopf.AdmissionError(why, code=INVALID)
         await require_verb(kube, userinfo, "hold", _PLURAL, body["metadata"])
         keep_annotation(body, patch, RELEASED_BY, None)  # a hold from a backup holds again
         return
-    before = annotations_of(old)
-    record, reason = before.get(RELEASED_BY), annotations_of(body).get(RELEASE_ANNOTATION)
-    if record is None and reason is not None and reason != before.get(RELEASE_ANNOTATION):
-        if (why := explain_bad_reason(reason)) is not None:
-            raise kopf.AdmissionError(why, code=INVALID)
+    record = annotations_of(old).get(RELEASED_BY)
+    if (reason := find_release_request(body, old)) is not None:
         await require_verb(kube, userinfo, "release", _PLURAL, body["metadata"])
         released = HoldRelease(user=userinfo.get("username", ""), reason=reason.strip(), at=format_time(now))
         record = json.dumps(released.manifest(), separators=(",", ":"))
     keep_annotation(body, patch, RELEASED_BY, record)
-
-
-def _spec(body: Mapping[str, Any]) -> RetentionHoldSpec | None:
-    try:
-        return RetentionHoldSpec.model_validate(body.get("spec") or {})
-    except ValidationError:
-        return None  # the API server says so, by the CRD, or validation does

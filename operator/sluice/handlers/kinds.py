@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, assert_never
 
 import kopf
 
 from sluice.api.base import GROUP, VERSION
-from sluice.api.objects import KINDS
+from sluice.api.objects import KINDS, Body
 from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
 from sluice.engine.cluster.zones import check_zones
-from sluice.handlers.admission import INVALID, admit_or_refuse
+from sluice.handlers.admission import enforce_verdict
 from sluice.handlers.expressions import admit_expressions
 from sluice.handlers.schemas import admit_schema
+from sluice.plan.admission_lookups import LOOKUPS, AdmissionLookup
+from sluice.plan.admission_review import AdmissionVerdict
 
 
 async def on_event(event: kopf.RawEvent, memo: Any, **_: Any) -> None:
@@ -22,37 +24,43 @@ async def on_event(event: kopf.RawEvent, memo: Any, **_: Any) -> None:
     await memo.edge.on_event(event)
 
 
-async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
+async def validate(
+    body: Body, memo: Any, *, old: Body | None = None, warnings: list[str], dryrun: bool = False, **_: Any
+) -> None:
     """The validating webhook of all kinds: raise `kopf.AdmissionError` for an invalid object, and add warnings."""
-    try:
-        admit_or_refuse(memo.edge, body, **kwargs)
-    except kopf.AdmissionError:
-        if not await memo.edge.has_newer_cluster(body):
-            raise
-        admit_or_refuse(memo.edge, body, **kwargs)
-    kwargs["warnings"] += memo.edge.window_warnings(body, kwargs.get("old"))
-    kwargs["warnings"] += memo.edge.typo_warnings(body, kwargs.get("old"))
-    refused: list[str] = []
-    if body["kind"] == "Topic":
-        refused, warnings = await admit_schema(body, kwargs.get("old"))
-        kwargs["warnings"] += warnings
-    elif body["kind"] == "ReplayJob":
-        refused, warnings = await admit_expressions(
-            memo.operator.context, memo.operator.resync, body, kwargs.get("old"), dryrun=bool(kwargs.get("dryrun"))
-        )
-        kwargs["warnings"] += warnings
-    elif body["kind"] == "MessagingCluster":
-        if tried := list_template_trials(body, kwargs.get("old")):
-            refused = await run_template_trials(memo.operator.own, tried)
-        unencrypted, warnings = await check_encryption(memo.operator.own, body, kwargs.get("old"))
-        # As in `admit_or_refuse`: the StorageClass may be among what is about to be applied.
-        kwargs["warnings"] += [*warnings, *unencrypted] if kwargs.get("dryrun") else warnings
-        refused += [] if kwargs.get("dryrun") else unencrypted
-        misplaced, warnings = await check_zones(memo.operator.own, body, kwargs.get("old"), datetime.now(UTC))
-        kwargs["warnings"] += warnings
-        refused += misplaced
-    if refused:
-        raise kopf.AdmissionError("; ".join(refused), code=INVALID)
+    verdict = memo.edge.review(body, old, dry_run=dryrun)
+    if verdict.refusals and await memo.edge.has_newer_cluster(body):
+        verdict = memo.edge.review(body, old, dry_run=dryrun)
+    enforce_verdict(verdict, warnings)
+
+    # All lookups run before the object is refused, so that the user sees all of their refusals in one response.
+    found = AdmissionVerdict([], [])
+    for lookup in LOOKUPS.get(body["kind"], ()):
+        more_refusals, more_warnings = await _look_up(lookup, memo, body, old, dryrun=dryrun)
+        found.refusals.extend(more_refusals)
+        found.warnings.extend(more_warnings)
+    enforce_verdict(found, warnings)
+
+
+async def _look_up(
+    lookup: AdmissionLookup, memo: Any, body: Body, old: Body | None, *, dryrun: bool
+) -> tuple[list[str], list[str]]:
+    """The refusals and the warnings of one lookup. Each has a timeout, after which it admits the object."""
+    match lookup:
+        case AdmissionLookup.SCHEMA:
+            return await admit_schema(body, old)
+        case AdmissionLookup.EXPRESSIONS:
+            return await admit_expressions(memo.operator.context, memo.operator.resync, body, old, dryrun=dryrun)
+        case AdmissionLookup.POD_TEMPLATES:
+            return await run_template_trials(memo.operator.own, list_template_trials(body, old)), []
+        case AdmissionLookup.ENCRYPTION:
+            refusals, warnings = await check_encryption(memo.operator.own, body, old)
+            # As in `review_spec`: the sync that follows a dry run may create the StorageClass.
+            return ([], [*warnings, *refusals]) if dryrun else (refusals, warnings)
+        case AdmissionLookup.ZONES:
+            return await check_zones(memo.operator.own, body, old, datetime.now(UTC))
+        case _:
+            assert_never(lookup)
 
 
 for _name in (kind.plural for kind in KINDS.values()):

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from sluice.plan.admission import check_topic_schema
+from sluice.plan.admission import check_topic_schema, has_new_schema
 
 _CHECK_SECONDS: Final = 5.0
 """Less than the webhook's own timeout (ten seconds in the chart)."""
@@ -15,7 +15,7 @@ _CHECK_SECONDS: Final = 5.0
 
 async def admit_schema(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> tuple[list[str], list[str]]:
     """The refusals and the warnings for a Topic's schema."""
-    if (body.get("spec") or {}).get("schema") in (None, ((old or {}).get("spec") or {}).get("schema")):
+    if not has_new_schema(body, old):
         return [], []
     try:
         async with asyncio.timeout(_CHECK_SECONDS):

@@ -9,7 +9,8 @@ import kopf
 
 from sluice.api.base import GROUP, VERSION
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
-from sluice.handlers.admission import annotations_of, keep_annotation
+from sluice.handlers.admission import keep_annotation
+from sluice.plan.admission_requests import annotations_of
 from sluice.plan.topic.requesters import CONSENTED_BY, record_consents
 
 

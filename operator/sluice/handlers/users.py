@@ -13,9 +13,9 @@ from sluice.api.base import GROUP, VERSION
 from sluice.api.certificates import Subject
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.api.restarts import MOST_WORKLOADS, NOT_RESTARTED_ANNOTATION, RESOURCES
-from sluice.handlers.admission import FORBIDDEN, ReviewedAction, annotations_of, is_allowed, keep_annotation
+from sluice.handlers.admission import FORBIDDEN, ReviewedAction, enforce_verdict, is_allowed, keep_annotation
 from sluice.kube.client import Kube
-from sluice.plan.archive.key_replacement import parse_key_request
+from sluice.plan.admission_requests import annotations_of, find_secret_to_authorize, review_key_requests
 from sluice.plan.text import join_some
 from sluice.plan.user.client_restarts import listed_workloads, requests_revocation, workloads_to_authorize
 
@@ -38,20 +38,7 @@ async def guard_cluster(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> No
 @kopf.on.mutate(GROUP, VERSION, "archives", id="guard-archives", operations=["CREATE", "UPDATE"])
 async def guard_archive(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
     """Admission of an Archive: record who requests the rotation of its root key in Vault, or new keys."""
-    request = annotations_of(body).get(ROTATE_ANNOTATION)
-    is_new = request and request != annotations_of(kwargs["old"]).get(ROTATE_ANNOTATION)
-    if is_new and "vault" not in ((body.get("spec") or {}).get("encryption") or {}):
-        raise kopf.AdmissionError(
-            f"{ROTATE_ANNOTATION} rotates only a root key in Vault. Add a second key to the root key's Secret, and"
-            " set spec.encryption.confirmedCopy to its fingerprint",
-            code=FORBIDDEN,
-        )
-    keys = annotations_of(body).get(REPLACE_KEYS_ANNOTATION)
-    if keys and keys != annotations_of(kwargs["old"]).get(REPLACE_KEYS_ANNOTATION):
-        try:
-            parse_key_request(keys)
-        except ValueError as error:
-            raise kopf.AdmissionError(str(error), code=FORBIDDEN) from error
+    enforce_verdict(review_key_requests(body, kwargs["old"]), code=FORBIDDEN)
     records = {ROTATE_ANNOTATION: ASKED_BY[ROTATE_ANNOTATION], REPLACE_KEYS_ANNOTATION: KEYS_REPLACED_BY}
     record_key_requesters(body, kwargs["old"], kwargs["userinfo"].get("username", ""), patch, records)
 
@@ -77,13 +64,8 @@ async def check_password_secret(
     kube: Kube, body: Mapping[str, Any], old: Mapping[str, Any] | None, userinfo: Mapping[str, Any]
 ) -> None:
     """Raise `kopf.AdmissionError` if a User's author may not read the Secret in its ``passwordSecretRef``."""
-    spec, before = body.get("spec") or {}, (old or {}).get("spec") or {}
-    source, namespace = spec.get("passwordSecretRef"), body["metadata"]["namespace"]
-    if not isinstance(source, Mapping) or not isinstance(name := source.get("name"), str):
-        return  # validation follows
-    if all(spec.get(field) == before.get(field) for field in ("passwordSecretRef", "secretName", "clusterRef")):
-        return
-    if not await is_allowed(kube, userinfo, ReviewedAction("get", "", "secrets", namespace, name)):
+    name, namespace = find_secret_to_authorize(body, old), body["metadata"]["namespace"]
+    if name is not None and not await is_allowed(kube, userinfo, ReviewedAction("get", "", "secrets", namespace, name)):
         raise kopf.AdmissionError(
             f"{userinfo.get('username', '')} may not read Secret {name} in namespace {namespace}, and Sluice would copy"
             " a value from there into the User's Secret (spec.passwordSecretRef): ask for that right",

@@ -3,12 +3,14 @@
 Rules about a single object are CEL in the CRDs, which the API server checks even when no operator runs. The rules here
 need other objects or the status. The webhook checks them once, when an object is written. An object that is written
 while no webhook answers is acted on, and its reconciler reports what can't be done.
+
+``kubectl sluice check`` applies the same rules: see `sluice.plan.admission_review`.
 """
 
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -82,6 +84,8 @@ class ClusterView:
     """The MessagingCluster that the object referred to before this write, if that differs and exists."""
     dependents: Sequence[Body] = ()
     """Bodies of all objects that refer to it, if the object is a MessagingCluster."""
+    missing_clusters: Mapping[Key, str | None] = field(default_factory=dict)
+    """The MessagingClusters that the object refers to but that don't exist, each with advice if there is any."""
 
     @property
     def brokers(self) -> int | None:
@@ -155,6 +159,11 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
     if body["kind"] == "Topic" and view.cluster is not None:
         warnings += explain_default_replicas(body, old_body, broker_count(view.cluster))
     return warnings
+
+
+def has_new_schema(body: Body, old_body: Body | None) -> bool:
+    """Whether a Topic gets a schema, or a different one. An unchanged schema isn't compiled again."""
+    return (body.get("spec") or {}).get("schema") not in (None, ((old_body or {}).get("spec") or {}).get("schema"))
 
 
 def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime) -> tuple[list[str], list[str]]:

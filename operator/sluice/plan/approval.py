@@ -82,14 +82,20 @@ def find_claims(annotations: Mapping[str, str], before: Mapping[str, str]) -> di
     }
 
 
+def explain_bad_glass_reason(text: str) -> str | None:
+    """The refusal of a break-glass annotation whose reason is empty or too long; otherwise None."""
+    if text.strip() and len(text) <= _MAX_REASON:
+        return None
+    annotation = ApprovalVerb.BREAK_GLASS.annotation
+    return f"{annotation} needs a reason of at most {_MAX_REASON:,} characters, which the audit log keeps"
+
+
 def explain_refused_claim(
     verb: ApprovalVerb, text: str, user: str, requester: str | None, plan_hash: str | None, of: Kind = REPLAY_JOB
 ) -> str | None:
     """The reason to refuse an approve or break-glass annotation despite RBAC, such as self-approval; or None."""
     if verb is ApprovalVerb.BREAK_GLASS:
-        if not text.strip() or len(text) > _MAX_REASON:
-            return f"{verb.annotation} needs a reason of at most {_MAX_REASON:,} characters, which the audit log keeps"
-        return None
+        return explain_bad_glass_reason(text)
     if not plan_hash:
         return (
             f"{verb.annotation} names a plan, but this {of.noun} has none yet: remove the annotation, and "

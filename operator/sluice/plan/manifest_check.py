@@ -1,23 +1,40 @@
-"""The check of manifests and their change without a cluster: admission, with the manifests as all that exists."""
+"""The check of manifests and their change without a cluster: admission, with the manifests as all that exists.
+
+The rules are the webhook's own (see `sluice.plan.admission_review`). This module adds the CRD's validation, and the
+findings that only a view of all manifests allows, such as two objects with one name in Kafka.
+"""
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from enum import StrEnum
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, assert_never
 
 from pydantic import ValidationError
 
 from sluice.api.base import problems
 from sluice.api.objects import KINDS, AnyResource, Body, InvalidSpecError, Key, cluster_key, clusters_of, key_of, parse
-from sluice.plan.admission import ClusterView, check_topic_schema, find_warnings, list_refusals
+from sluice.plan.admission import check_topic_schema, has_new_schema
+from sluice.plan.admission_lookups import (
+    LOOKUPS,
+    AdmissionLookup,
+    UncheckedRule,
+    find_unchecked_cluster_state,
+    find_unchecked_encryption,
+    find_unchecked_requests,
+    find_unchecked_templates,
+    find_unchecked_window,
+    find_unchecked_zones,
+)
+from sluice.plan.admission_requests import annotations_of, review_requests
+from sluice.plan.admission_review import build_view, review_spec, warn_of_cluster_deletion
 from sluice.plan.crd_validation import FieldFault, FieldPath, apply_crd, find_broken_rules
-from sluice.plan.hold.refusal import explain_refused_hold
-from sluice.plan.ownership import allows_namespace, find_meant_cluster, name_in_kafka
+from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.replay.planning.expression_checks import (
     add_dead_letter_topic,
     check_expressions,
@@ -75,9 +92,46 @@ def _rate(refusals: list[str], warnings: list[str], path: FieldPath = ()) -> Ite
             yield ManifestFinding(level, message, path or (tuple(named[0].split(".")) if named else ()))
 
 
+def _mark_unchecked(rules: Iterable[UncheckedRule]) -> Iterator[ManifestFinding]:
+    return (ManifestFinding(CheckLevel.UNCHECKED, rule.message, rule.path) for rule in rules)
+
+
 def _find_claim(body: Body) -> tuple[object, ...]:
     """An object's name in Kafka. Objects that have the same are rivals, or one is the other's successor."""
     return (body["kind"], *clusters_of(body), name_in_kafka(body)) if KINDS[body["kind"]].name_field else key_of(body)
+
+
+class _ManifestObjects:
+    """The manifests as the `KnownObjects` of admission. A MessagingCluster with an invalid spec counts as missing."""
+
+    def __init__(self, bodies: Mapping[Key, Body]) -> None:
+        self._bodies = bodies
+        self.parsed: dict[Key, AnyResource] = {}
+        self._by_kind: dict[str, list[Body]] = defaultdict(list)
+        self._referring: dict[tuple[Key, str], list[Body]] = defaultdict(list)
+        self._named: dict[tuple[Key, str, str], list[Body]] = defaultdict(list)
+        for key, body in bodies.items():
+            with suppress(InvalidSpecError):  # `check_object` reports it
+                self.parsed[key] = parse(body)
+                self._by_kind[key.kind].append(body)
+            for cluster in set(clusters_of(body)):
+                self._referring[cluster, key.kind].append(body)
+                self._named[cluster, key.kind, fold_topic_name(name_in_kafka(body))].append(body)
+
+    def get(self, key: Key) -> Body | None:
+        return self._bodies[key] if key in self.parsed else None
+
+    def resource(self, key: Key) -> AnyResource | None:
+        return self.parsed.get(key)
+
+    def list(self, kind: str) -> Sequence[Body]:
+        return self._by_kind.get(kind, ())
+
+    def of_cluster(self, cluster: Key, kind: str) -> Sequence[Body]:
+        return self._referring.get((cluster, kind), ())
+
+    def named_like(self, cluster: Key, kind: str, name: str) -> Sequence[Body]:
+        return self._named.get((cluster, kind, fold_topic_name(name)), ())
 
 
 class ManifestChange:
@@ -97,15 +151,11 @@ class ManifestChange:
             for at, (key, body) in enumerate(new.items(), 1)
         }
         self._predecessors = {_find_claim(body): body for key, body in self._old.items() if key not in new}
-        self._clusters = [body for key, body in new.items() if key.kind == "MessagingCluster"]
-        self._parsed: dict[Key, AnyResource] = {}
+        self._objects = _ManifestObjects(self._new)
+        self._parsed = self._objects.parsed
         self._owners: dict[object, Key] = {}
-        self._similar: dict[str, list[AnyResource]] = defaultdict(list)
         for key, body in sorted(self._new.items(), key=lambda item: item[0] not in old):
             self._owners.setdefault(_find_claim(body), key)
-            with suppress(InvalidSpecError):  # `check_object` reports it
-                self._parsed[key] = parse(body)
-                self._similar[fold_topic_name(name_in_kafka(body))].append(self._parsed[key])
 
     @staticmethod
     def _add_state(body: Body, age: int, status: Any) -> Body:
@@ -123,31 +173,69 @@ class ManifestChange:
         faults = find_broken_rules(body, old)
         yield from map(_describe_fault, faults)
         yield from _rate(list(self._check_cluster_fit(key)), [])
-        if not self.is_changed(key) or not all(fault.is_old for fault in faults):
+        if not all(fault.is_old for fault in faults):
             return
-        try:
-            KINDS[key.kind].spec.model_validate(body["spec"])
-        except ValidationError as error:
-            yield from _rate(problems(error), [])
-            return
-        yield from self._admit(body, old)
+        if self.is_changed(key):
+            try:
+                KINDS[key.kind].spec.model_validate(body["spec"])
+            except ValidationError as error:
+                yield from _rate(problems(error), [])
+                return
+            yield from self._check_spec(key, body, old)
+        yield from self._check_requests(body, old)
+
+    def _check_spec(self, key: Key, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
+        """The findings of the validating webhook, which is called only for a new or changed spec.
+
+        The webhook skips its lookups after a refusal. Here they run anyway, so that one run shows all mistakes.
+        """
+        view = build_view(body, old, self._objects)
+        # Only a DeletedTopic's live status shows whether its window is open, and a missing cluster may be in another
+        # repository. So both are reported as unchecked, and kept out of the review.
+        yield from _rate(*review_spec(body, old, replace(view, windows=(), missing_clusters={}), self._now))
         if (owner := self._owners[_find_claim(body)]) != key:
             yield from _rate([f"{owner} has the name {name_in_kafka(body)} in Kafka too: remove one of the two"], [])
-        for missing in sorted(set(clusters_of(body)) - self._parsed.keys()):
+        for missing, advice in sorted(view.missing_clusters.items()):
             why = f"{missing} isn't among the valid manifests, so its namespaces, tenants and limits are unknown"
-            meant = find_meant_cluster(missing, key.namespace, self._clusters)
-            yield ManifestFinding(CheckLevel.UNCHECKED, f"{why}. {meant}" if meant else why, ("spec", "clusterRef"))
-        if key.kind == "MessagingCluster" and old and body["spec"].get("version") != old["spec"].get("version"):
-            why = "spec.version changes: only the cluster's status says how far back it may go"
-            yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "version"))
+            yield ManifestFinding(CheckLevel.UNCHECKED, f"{why}. {advice}" if advice else why, ("spec", "clusterRef"))
         if key.kind == "MessagingCluster" and old:
-            yield from _find_changed_zones(body["spec"], old["spec"])
-        if key.kind == "ReplayJob":
-            yield from self._check_expressions(key, is_new=old is None)
-        if key.kind == "Topic":
-            former = old or self._predecessors.get(_find_claim(body))
-            yield from self._check_schema(body, former or self._recover_schema(body))
-            yield from _find_waiting_changes(body["spec"], former["spec"]) if former else ()
+            yield from _mark_unchecked(find_unchecked_cluster_state(body, old, self._parsed[key]))
+        if key.kind == "Topic" and old is None and view.cluster is not None:
+            yield from _mark_unchecked(find_unchecked_window(self._parsed[key], view.cluster))
+        for lookup in LOOKUPS.get(key.kind, ()):
+            yield from self._look_up(lookup, key, body, old)
+        if key.kind == "Topic" and (previous := self._find_previous(body, old)):
+            yield from _find_waiting_changes(body["spec"], previous["spec"])
+
+    def _look_up(self, lookup: AdmissionLookup, key: Key, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
+        """Run one of the webhook's lookups on the manifests, or report it as unchecked if it needs a cluster."""
+        match lookup:
+            case AdmissionLookup.SCHEMA:
+                return self._check_schema(body, self._find_previous(body, old) or self._recover_schema(body))
+            case AdmissionLookup.EXPRESSIONS:
+                return self._check_expressions(key, is_new=old is None)
+            case AdmissionLookup.POD_TEMPLATES:
+                return _mark_unchecked(find_unchecked_templates(body, old))
+            case AdmissionLookup.ENCRYPTION:
+                return _mark_unchecked(find_unchecked_encryption(body, old))
+            case AdmissionLookup.ZONES:
+                return _mark_unchecked(find_unchecked_zones(body, old))
+            case _:
+                assert_never(lookup)
+
+    def _check_requests(self, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
+        """The findings of the mutating webhooks, which are called for changed annotations too."""
+        # The chart doesn't call them for an annotation that is added with an empty value, as a template may leave it.
+        # The exception is a new Erasure, for which they are always called.
+        if old is not None or body["kind"] != "Erasure":
+            kept = {name: text for name, text in annotations_of(body).items() if text or annotations_of(old).get(name)}
+            body = {**body, "metadata": {**body["metadata"], "annotations": kept}}
+        yield from _rate(*review_requests(body, old, self._now))
+        yield from _mark_unchecked(find_unchecked_requests(body, old))
+
+    def _find_previous(self, body: Body, old: Body | None) -> Body | None:
+        """An object's previous manifest, or for a renamed object the removed one with the same name in Kafka."""
+        return old or self._predecessors.get(_find_claim(body))
 
     def _check_expressions(self, key: Key, *, is_new: bool) -> Iterator[ManifestFinding]:
         """The findings about a ReplayJob's expressions, by the schemas of the Topics among the manifests."""
@@ -168,8 +256,8 @@ class ManifestChange:
             elif name in unlisted and (name not in schemas or (spec.target_ and spec.target_.migrations)):
                 why = f"the versions of topic {name} are in the registry, so expressions weren't checked against them"
                 yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "source"))
-        refusals, warnings = check_expressions(spec, schemas, unlisted)
-        yield from _rate(refusals, warnings) if is_new else _rate([], refusals + warnings)
+        found = check_expressions(spec, schemas, unlisted)
+        yield from _rate(*(found if is_new else found.for_existing_job()))
 
     def _recover_schema(self, body: Body) -> Body | None:
         """A Topic with the schema of its invalid former manifest, if that differs and can be read."""
@@ -178,24 +266,6 @@ class ManifestChange:
             return None
         stored, faults = apply_crd({**body, "spec": {**body["spec"], "schema": spec["schema"]}})
         return None if faults else stored
-
-    def _admit(self, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
-        key = key_of(body)
-        cluster, target, *_ = *map(self._parsed.get, clusters_of(body)), None, None
-        similar = self._similar[fold_topic_name(name_in_kafka(body))]
-        claim = _find_claim(body)[:-1]
-        neighbours = [other for other in similar if _find_claim(self._new[other.key])[:-1] == claim]
-        users = (
-            [other for other in self._new.values() if key in clusters_of(other)]
-            if key.kind == "MessagingCluster"
-            else []
-        )
-        topics = [other for other in users if other["kind"] == "Topic"]
-        view = ClusterView(cluster, neighbours, target, topics, dependents=users)
-        refusals = list_refusals(body, old, view)
-        if key.kind == "RetentionHold" and old is None:
-            refusals += filter(None, [explain_refused_hold(self._parsed[key].spec, self._now)])
-        yield from _rate(refusals, [] if refusals else find_warnings(body, old, view))
 
     def _check_cluster_fit(self, key: Key) -> Iterator[str]:
         """The refusals of a reconciler after a change of an object, or of its cluster alone."""
@@ -211,8 +281,7 @@ class ManifestChange:
                 yield f"spec.schema.registry needs spec.schemaRegistry in {cluster.key}: set it there"
 
     def _check_schema(self, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
-        schema, had = body["spec"].get("schema"), (old or {}).get("spec", {}).get("schema")
-        if schema in (None, had):
+        if not has_new_schema(body, old):
             return
         refusals, warnings = check_topic_schema(body, old, self._now)
         spec = self._parsed[key_of(body)].spec.schema_
@@ -224,14 +293,20 @@ class ManifestChange:
                 yield from [] if refusals else [ManifestFinding(CheckLevel.INCOMPLETE, why, _SCHEMA)]
         yield from _rate(refusals, warnings, _SCHEMA)
         if spec.registry and not refusals:
+            had = (old or {}).get("spec", {}).get("schema")
             compared = (
                 "only with the former manifest" if spec.definition and had and "definition" in had else "with nothing"
             )
             why = f"the versions of subject {spec.subject_for(name_in_kafka(body))} are in the registry"
             yield ManifestFinding(CheckLevel.UNCHECKED, f"{why}, so the schema was compared {compared}", _SCHEMA)
 
-    def describe_removal(self, key: Key) -> ManifestFinding:
-        """The effects of deleting an object that only the former manifests have."""
+    def check_removal(self, key: Key) -> Iterator[ManifestFinding]:
+        """The findings about deleting an object that only the previous manifests contain."""
+        yield self._describe_removal(key)
+        if key.kind == "MessagingCluster":
+            yield from _rate([], warn_of_cluster_deletion(key, self._objects))
+
+    def _describe_removal(self, key: Key) -> ManifestFinding:
         body = self._old[key]
         name, spec = name_in_kafka(body), body["spec"]
         if (successor := self._owners.get(_find_claim(body))) is not None:
@@ -245,18 +320,6 @@ class ManifestChange:
         else:
             effect = "a tool that prunes deletes it" + (", and its data stays" if "deletionPolicy" in spec else "")
         return ManifestFinding(CheckLevel.WARNING, f"removed: {effect}")
-
-
-def _find_changed_zones(spec: Body, old: Body) -> Iterator[ManifestFinding]:
-    """Existing pools whose ``zones`` may now lack the zone of a volume, which only Kubernetes knows."""
-    before = {pool["name"]: pool for pool in old.get("nodePools") or ()}
-    for number, pool in enumerate(spec.get("nodePools") or ()):
-        if "zones" not in pool or (former := before.get(pool["name"])) is None:
-            continue
-        had = former.get("zones") or [former.get("rack")]
-        if not set(had) <= set(pool["zones"]) or former.get("rackTopologyKey") != pool.get("rackTopologyKey"):
-            why = f"zones of node pool {pool['name']} change: that is refused if one of its volumes is in another zone"
-            yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "nodePools", number, "zones"))
 
 
 def _find_waiting_changes(spec: Body, old: Body) -> Iterator[ManifestFinding]:

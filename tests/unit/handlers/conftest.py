@@ -18,7 +18,11 @@ def world() -> World:
 @pytest.fixture
 def calls() -> Mock:
     """Records the dispatcher's calls of the Kafka clients and of the resync."""
-    return Mock(spec=["invalidate", "forget", "request_soon"], forget=AsyncMock())
+    return Mock(
+        spec=["invalidate", "forget", "request_soon", "refresh_object"],
+        forget=AsyncMock(),
+        refresh_object=AsyncMock(return_value=False),
+    )
 
 
 @pytest.fixture

@@ -12,8 +12,10 @@ from sluice.engine.runtime.resync import Resync
 from sluice.handlers import dispatch
 from sluice.handlers.admission_server import VALIDATION_PATHS, make_review_callback
 from sluice.kube.errors import InvalidError
+from sluice.plan.admission_review import AdmissionVerdict
 from tests.unit.engine.bodies import topic
 from tests.unit.engine.world import World
+from tests.unit.handlers.watch_events import TOPIC_SPEC, body
 
 
 class Edge:
@@ -22,16 +24,11 @@ class Edge:
     def __init__(self, *sentences: str) -> None:
         self.sentences = list(sentences)
 
-    def refusals(self, body: Any, old: Any, *, alone: bool = False) -> list[str]:
-        return [] if alone else self.sentences
+    def review(self, body: Any, old: Any, *, dry_run: bool) -> AdmissionVerdict:
+        return AdmissionVerdict(self.sentences, [])
 
     async def has_newer_cluster(self, body: Any) -> bool:
         return False
-
-    def typo_warnings(self, body: Any, old: Any) -> list[str]:
-        return []
-
-    window_warnings = typo_warnings
 
 
 async def others(review: Any, **asked: Any) -> Any:
@@ -78,9 +75,25 @@ async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tel
     assert (await answer(edge, object=classed))["allowed"]
 
 
-async def test_a_dry_run_is_only_warned_of_other_objects() -> None:
-    response = await answer(Edge("it collides"), dryRun=True)
-    assert response == {"uid": "1", "allowed": True, "warnings": ["it collides. A real apply is refused"]}
+async def test_a_dry_run_is_only_warned_of_other_objects(world: World, edge: dispatch.Dispatcher) -> None:
+    world.context.index.put(body("Topic", "a.b"))
+    colliding = body("Topic", "a_b", creationTimestamp="2027-01-01T00:00:00Z")
+    refusal = (await answer(edge, object=colliding))["status"]["message"]
+    assert "collides" in refusal
+    response = await answer(edge, object=colliding, dryRun=True)
+    assert response == {"uid": "1", "allowed": True, "warnings": [f"{refusal}. A real apply is refused"]}
+
+
+async def test_a_dry_run_that_is_reviewed_twice_gets_each_warning_once(
+    world: World, edge: dispatch.Dispatcher, calls: Mock
+) -> None:
+    calls.refresh_object.return_value = True
+    world.context.index.put(body("Topic", "a.b"))
+    spec = {**TOPIC_SPEC, "config": {"retention.ms": "soon"}}
+    colliding = body("Topic", "a_b", spec=spec, creationTimestamp="2027-01-01T00:00:00Z")
+    response = await answer(edge, object=colliding, dryRun=True)
+    assert "soon" in response["status"]["message"]
+    assert sum("collides" in warning for warning in response["warnings"]) == 1
 
 
 async def test_an_object_that_could_not_be_judged_is_refused_without_its_contents() -> None:

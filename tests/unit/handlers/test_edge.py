@@ -12,9 +12,10 @@ import pytest
 from kopf._core.actions.invocation import invoke
 
 from sluice.api.objects import Key
-from sluice.handlers.admission import admit_or_refuse, record_requester
+from sluice.handlers.admission import record_requester
 from sluice.handlers.dispatch import Dispatcher
 from sluice.handlers.kinds import validate
+from sluice.plan.admission_review import AdmissionVerdict
 from sluice.plan.approval import REQUESTED_BY
 from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import CLUSTER, TOPIC_SPEC, Send, body
@@ -106,25 +107,30 @@ async def test_a_changed_secret_of_a_cluster_has_its_credentials_read_again(edge
     assert calls.invalidate.mock_calls == [call(CLUSTER)]
 
 
+async def admit(edge: Dispatcher, new: Any, old: Any, *, dryrun: bool = False, warnings: Any = None) -> None:
+    memo = SimpleNamespace(edge=edge, operator=SimpleNamespace(own=None))
+    await validate(new, memo, old=old, dryrun=dryrun, warnings=[] if warnings is None else warnings)
+
+
 async def test_admission_knows_the_cluster_and_the_neighbours(edge: Dispatcher, send: Send) -> None:
     await send("ADDED", body("MessagingCluster", "demo"))
     await send("ADDED", body("Topic", "orders.eu"))
     colliding = body("Topic", "orders_eu", creationTimestamp="2027-01-01T00:00:00Z")
     with pytest.raises(kopf.AdmissionError, match="collides") as refused:
-        admit_or_refuse(edge, colliding, None)
+        await admit(edge, colliding, None)
     assert refused.value.code == 422
-    admit_or_refuse(edge, body("Topic", "other"), None)
+    await admit(edge, body("Topic", "other"), None)
     stranger = body("Topic", "far", spec={"clusterRef": {"name": "demo", "namespace": "ns"}})
     stranger["metadata"]["namespace"] = "apps"
     with pytest.raises(kopf.AdmissionError, match="allowedNamespaces"):
-        admit_or_refuse(edge, stranger, None)
+        await admit(edge, stranger, None)
     # Flux tries all objects of a commit before it applies any: the cluster may be about to let it in.
     warned: list[str] = []
-    admit_or_refuse(edge, stranger, None, dryrun=True, warnings=warned)
+    await admit(edge, stranger, None, dryrun=True, warnings=warned)
     assert "allowedNamespaces" in warned[0]
     stranger["spec"]["config"] = {"retention.ms": "soon"}
     with pytest.raises(kopf.AdmissionError, match="soon"):
-        admit_or_refuse(edge, stranger, None, dryrun=True, warnings=warned)
+        await admit(edge, stranger, None, dryrun=True, warnings=warned)
 
 
 async def test_settings_of_a_stored_cluster_that_cannot_work_together_are_warned_of(edge: Dispatcher) -> None:
@@ -133,17 +139,17 @@ async def test_settings_of_a_stored_cluster_that_cannot_work_together_are_warned
     before = body("MessagingCluster", "demo", spec={"nodePools": [greedy]})
     after = body("MessagingCluster", "demo", spec={"nodePools": [greedy], "config": {"num.partitions": "6"}})
     warned: list[str] = []
-    admit_or_refuse(edge, after, before, warnings=warned)
+    await admit(edge, after, before, warnings=warned)
     assert len(warned) == 1
     assert "Set the heap to half of the limit" in warned[0]
     with pytest.raises(kopf.AdmissionError, match="Set the heap"):
-        admit_or_refuse(edge, after, None, warnings=warned)
+        await admit(edge, after, None, warnings=warned)
 
 
 async def test_an_object_that_still_gets_its_name_is_judged_too(edge: Dispatcher) -> None:
     nameless = body("Topic", "x", generateName="orders-")
     del nameless["metadata"]["name"]
-    admit_or_refuse(edge, nameless, None)
+    await admit(edge, nameless, None)
     nameless["spec"] = {**TOPIC_SPEC, "schema": {"format": "JSONSchema", "definition": "{"}}
     with pytest.raises(kopf.AdmissionError, match="schema"):
         await validate(nameless, SimpleNamespace(edge=edge), old=None, warnings=[])
@@ -182,13 +188,11 @@ async def test_admission_reads_the_index_only_in_the_loops_own_thread() -> None:
     judging: list[int] = []
 
     class Watched:
-        def refusals(self, *_: Any, **__: Any) -> list[str]:
+        def review(self, *_: Any, **__: Any) -> AdmissionVerdict:
             judging.append(threading.get_ident())
-            return []
-
-        window_warnings = typo_warnings = refusals
+            return AdmissionVerdict([], [])
 
     # As kopf calls it: what isn't a coroutine function goes to a thread.
     memo = SimpleNamespace(edge=Watched())
     await invoke(validate, kwargs={"body": body("Topic", "a"), "memo": memo, "old": None, "warnings": []})
-    assert judging == [threading.get_ident()] * 3
+    assert judging == [threading.get_ident()]

@@ -7,10 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from pydantic import ValidationError
-
-from sluice.api.cluster import MessagingClusterSpec, NodePool
-from sluice.api.reading import read
+from sluice.api.cluster import NodePool
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError
@@ -19,7 +16,12 @@ from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
-from sluice.plan.cluster.encryption import EncryptionVerdict, assess_pool_encryption, list_encryption_problems
+from sluice.plan.cluster.encryption import (
+    EncryptionVerdict,
+    assess_pool_encryption,
+    find_encrypted_pools,
+    list_encryption_problems,
+)
 from sluice.plan.problem import Problem
 
 _CLAIM: Final = "PersistentVolumeClaim"
@@ -70,7 +72,7 @@ async def check_encryption(
     kube: Kube, body: Mapping[str, Any], old: Mapping[str, Any] | None
 ) -> tuple[list[str], list[str]]:
     """Check ``storage.encryption`` during admission of a MessagingCluster; return refusals and warnings."""
-    pools = _pools_requiring_it(body)
+    pools = find_encrypted_pools(body)
     if not pools or "deletionTimestamp" in body["metadata"]:
         return [], []
     namespace, name = body["metadata"]["namespace"], body["metadata"]["name"]
@@ -82,15 +84,7 @@ async def check_encryption(
             verdicts = await _verdicts(kube, list(pools.values()), await kube.list("v1", _CLAIM, namespace, ours))
     except (KubeError, TimeoutError):
         return [], ["Sluice couldn't check storage.encryption now: look at the cluster's condition Ready"]
-    return list_encryption_problems(verdicts, pools, None if old is None else _pools_requiring_it(old))
-
-
-def _pools_requiring_it(body: Mapping[str, Any]) -> dict[str, NodePool]:
-    try:
-        pools = read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools
-    except ValidationError:
-        return {}
-    return {pool.name: pool for pool in pools or () if pool.storage.encryption is not None}
+    return list_encryption_problems(verdicts, pools, None if old is None else find_encrypted_pools(old))
 
 
 async def _verdicts(kube: Kube, pools: Sequence[NodePool], claims: Sequence[Body]) -> dict[str, EncryptionVerdict]:

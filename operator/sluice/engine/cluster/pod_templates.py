@@ -9,35 +9,23 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from pydantic import ValidationError
-
-from sluice.api.cluster import MessagingClusterSpec, NodePool
+from sluice.api.cluster import NodePool
 from sluice.api.containers import OWN_VOLUMES
 from sluice.api.pods import PodTemplate
-from sluice.api.reading import read
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import PodDependency, needs_of
 from sluice.manifests.statefulset import NodeFileSources, node_stateful_set
+from sluice.plan.cluster.template_changes import list_changed_templates
 
 _SECONDS: Final = 3.0
 """Timeout of the dry runs during admission. After a timeout, the cluster's condition reports errors later."""
-_CHECKED: Final = (
-    "env",
-    "volumes",
-    "volume_mounts",
-    "sidecars",
-    "init_containers",
-    "security_context",
-    "container_security_context",
-)
-"""Fields that no earlier release has: without them, a cluster is admitted as before."""
 _POD: Final = "spec.template.spec."
 _PLACES: Final = (
     (re.compile(r"containers\[0\]\.env\[(\d+)\]"), "env", 3),
@@ -61,11 +49,9 @@ class TemplateTrial:
 
 def list_template_trials(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[TemplateTrial]:
     """Trials of a cluster's new or changed pod templates that have fields which only Kubernetes can validate."""
-    before = {where: template for where, _, template in _templates(old)} if old else {}
     return [
-        TemplateTrial(where, _stateful_set(body["metadata"]["namespace"], pool, template))
-        for where, pool, template in _templates(body)
-        if before.get(where) != template and any(getattr(template, name) for name in _CHECKED)
+        TemplateTrial(placed.field, _stateful_set(body["metadata"]["namespace"], placed.pool, placed.template))
+        for placed in list_changed_templates(body, old)
     ]
 
 
@@ -76,20 +62,6 @@ async def run_template_trials(kube: Kube, trials: Iterable[TemplateTrial]) -> li
             return [sentence for trial in trials for sentence in await _refusals(kube, trial)]
     except TimeoutError:
         return []
-
-
-def _templates(body: Mapping[str, Any]) -> Iterator[tuple[str, NodePool, PodTemplate]]:
-    """Each template with its place in the spec, and a pool that has it."""
-    try:
-        spec, _ = read(MessagingClusterSpec, body.get("spec") or {})
-    except ValidationError:
-        return
-    pools = spec.node_pools or []
-    if common := [pool for pool in pools if pool.template is None]:
-        yield "spec.template", common[0], spec.template
-    for number, pool in enumerate(pools):
-        if pool.template is not None:
-            yield f"spec.nodePools[{number}].template", pool, pool.template
 
 
 def _stateful_set(namespace: str, pool: NodePool, template: PodTemplate) -> Body:

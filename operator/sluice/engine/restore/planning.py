@@ -7,7 +7,6 @@ from contextlib import aclosing
 from dataclasses import replace
 from typing import Any
 
-from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
@@ -28,14 +27,13 @@ from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
 from sluice.plan.restore.consent import ask_for_holes, list_allowed_objects, warn_of_known_damage
-from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
+from sluice.plan.restore.frozen_plan import RESTORE, NumberedPoint, RestorePlan, TopicCoverage
 from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
 from sluice.plan.restore.reports import describe_sizes
 from sluice.plan.restore.targets import warn_of_expiry
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms, format_time, to_utc
 
-RESTORE = replace(MESSAGING_CLUSTER, noun=frozen_plan.NOUN)
 """The kind in messages about approvals."""
 
 

@@ -9,8 +9,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from pydantic import ValidationError
+
 from sluice.api.base import GROUP
-from sluice.api.cluster import NodePool
+from sluice.api.cluster import MessagingClusterSpec, NodePool
+from sluice.api.reading import read
 from sluice.manifests import labels
 from sluice.plan.text import join_some, name_items
 
@@ -60,6 +63,15 @@ class EncryptionVerdict:
     def sentences(self) -> list[str]:
         """The messages on the StorageClass and on existing volumes, each with its remedy."""
         return [sentence for sentence in (self.of_class, self.of_volumes) if sentence is not None]
+
+
+def find_encrypted_pools(body: Body) -> dict[str, NodePool]:
+    """The pools of a MessagingCluster that require encryption, by name; empty if its spec can't be read."""
+    try:
+        pools = read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools
+    except ValidationError:  # `list_refusals` reports it
+        return {}
+    return {pool.name: pool for pool in pools or () if pool.storage.encryption is not None}
 
 
 def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claims: Iterable[Body]) -> EncryptionVerdict:

@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from sluice.api.archive import WRITER_GROUPS
+from sluice.api.cluster import MESSAGING_CLUSTER
 from sluice.api.restore import RestoreFrom
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
@@ -24,6 +25,8 @@ from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
 from sluice.plan.workers.logins import run_prefix
 
 NOUN: Final = "restore"
+RESTORE: Final = replace(MESSAGING_CLUSTER, noun=NOUN)
+"""The kind on which restores are approved, with the noun that messages about those approvals use."""
 _WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), WRITER_GROUPS)
 """Their offsets are positions of workers, which mean nothing in another Kafka."""
 CAVEAT: Final = (

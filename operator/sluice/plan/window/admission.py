@@ -38,13 +38,18 @@ def _windows(body: Body | None) -> dict[str, str | None]:
     return {"spec.deletionWindow": spec.get("deletionWindow"), **of_classes}
 
 
+def find_removed_classes(old: Body | None, spec: MessagingClusterSpec) -> set[str]:
+    """The names of the retention classes that a change of a MessagingCluster removes."""
+    before = (((old or {}).get("spec") or {}).get("retention") or {}).get("classes") or ()
+    kept = spec.retention.classes if spec.retention else ()
+    return {entry.get("name") for entry in before} - {class_.name for class_ in kept}
+
+
 def refuse_class_removal(
     old: Body | None, spec: MessagingClusterSpec, windows: Iterable[DeletedTopic]
 ) -> Iterator[str]:
     """Refuse to remove a retention class that a topic in its deletion window needs to be restored."""
-    before = (((old or {}).get("spec") or {}).get("retention") or {}).get("classes") or ()
-    kept = spec.retention.classes if spec.retention else ()
-    gone = {entry.get("name") for entry in before} - {class_.name for class_ in kept}
+    gone = find_removed_classes(old, spec)
     for window in windows:
         had = window.spec.former.retention
         if is_original(window) and is_open(window) and had is not None and had.class_ in gone:

@@ -5,12 +5,10 @@ from __future__ import annotations
 import asyncio
 from contextlib import nullcontext
 
-import kopf
 import pytest
 
 from sluice.engine.runtime.loop import ReconcileLoop
 from sluice.engine.runtime.resync import Resync
-from sluice.handlers.admission import admit_or_refuse
 from tests.simulation.kafka import Acl
 from tests.unit.engine.runtime.many_objects import (
     add_ready_node,
@@ -97,14 +95,13 @@ async def test_a_hundred_topics_are_admitted_beside_ten_thousand(timed) -> None:
     world, _, edge = make_crowded_world()
     keys = put_many(world, "Topic", NAMES, TOPIC)
     world.put("Topic", "a.b", TOPIC)
-    admit_or_refuse(edge, world.get(keys[0]), None)
+    edge.review(world.get(keys[0]), None)
     bodies = [world.get(key) for key in keys[:100]]
     async with timed:
         for body in bodies:
-            admit_or_refuse(edge, body, None)
+            assert not edge.review(body, None).refusals
     colliding = world.get(world.put("Topic", "c", {**TOPIC, "topicName": "a_b"}))
-    with pytest.raises(kopf.AdmissionError, match="collides"):
-        admit_or_refuse(edge, colliding, None)
+    assert "collides" in edge.review(colliding, None).refusals[0]
 
 
 async def test_a_new_leader_begins_with_all_topics(timed) -> None:

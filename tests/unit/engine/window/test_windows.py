@@ -310,9 +310,8 @@ async def test_admission_knows_the_windows_of_a_name(world: World) -> None:
     world.delete(key)
     await settle_all(world)
     unused: Any = None
-    (said,) = Dispatcher(world.context.index, unused, unused, unused).refusals(
-        {**body, "metadata": key._asdict()}, None
-    )
+    edge = Dispatcher(world.context.index, unused, unused, unused)
+    (said,) = edge.review({**body, "metadata": key._asdict()}, None).refusals
     assert "topic orders is in its deletion window until 2026-12-24T00:00:00Z" in said
 
 

@@ -33,6 +33,10 @@ class ExpressionFindings(NamedTuple):
     refusals: list[str]
     warnings: list[str]
 
+    def for_existing_job(self) -> ExpressionFindings:
+        """The same findings as warnings. An existing ReplayJob can't change its expressions, so it isn't refused."""
+        return ExpressionFindings([], [*self.refusals, *self.warnings])
+
 
 def has_expressions(spec: ReplayJobSpec) -> bool:
     """Whether a replay has an expression about records, or the path of a field."""
