@@ -1,4 +1,32 @@
-"""Compare two JSON Schemas: find values that the writer's accepts and the reader's rejects."""
+"""Decide whether one JSON Schema accepts every value that another one accepts.
+
+The *writer's* schema is the one that records were written with, and the *reader's* schema is the one that a consumer
+validates them with. A change is compatible if there is no counterexample, which is a value that the writer's schema
+accepts and the reader's schema rejects. For example, these two schemas have the counterexample ``{"n": 0}``::
+
+    writer: {"type": "object", "properties": {"n": {"type": "integer", "minimum": 0}}}
+    reader: {"type": "object", "properties": {"n": {"type": "integer", "minimum": 1}}}
+
+A comparison of keywords would reject harmless changes, such as moving a part into ``$defs``, and a validator can only
+judge a value that it is given. So Sluice searches for the counterexample itself, in three steps:
+
+1. `json_formulas` translates both schemas into logical formulas, which are independent of the draft.
+2. For each top-level condition of the reader, `json_search` looks for a value that satisfies the writer's formula and
+   violates that condition. Searching once per condition finds the problems of several fields, not only the first.
+3. This module passes each value that was found to the real validators of both schemas.
+
+The verdict for a condition depends on the outcome:
+
+- Compatible, if the search proves that there is no counterexample. Nothing is reported.
+- ``BREAKING``, if the validators confirm the counterexample. Two changes are breaking without one, because validators
+  ignore them: another unit of time (`json_units`), and another ``contentEncoding`` or ``contentMediaType``.
+- ``UNKNOWN``, if the search finds neither a proof nor a confirmed value, or uses up its budget of steps.
+- ``NOTE``, if the proof assumes that old records don't contain a property that only the reader declares.
+
+The validators catch a wrong counterexample, but nothing checks a wrong proof at run time. After changing the formulas
+or the search, run ``tests/unit/schema/test_json_properties.py`` with a large ``SLUICE_TEST_SCHEMAS``. It tests the
+proofs against the real validator, with random schemas and values.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +56,15 @@ _NO_PROOF: Final = "no value was found that the reader's schema rejects here, bu
 
 
 def compare_json_schemas(reader: JsonSchema, writer: JsonSchema) -> list[SchemaDifference]:
-    """The differences, at most one for each field. Both real validators have confirmed each example."""
+    """Return the differences that affect the reader, at most one for each field.
+
+    The real validators of both schemas have confirmed every example in the result.
+    """
     found: dict[str, SchemaDifference] = {}
     try:
         for difference in _find_differences(reader, writer):
             earlier = found.setdefault(difference.field, difference)
+            # For the same field, a difference with an example wins, and then one that is breaking.
             if difference.example or (difference.verdict == ChangeVerdict.BREAKING and not earlier.example):
                 found[difference.field] = difference
             if sum(each.verdict == ChangeVerdict.BREAKING for each in found.values()) == _MOST_DIFFERENCES:
@@ -51,6 +83,7 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
         of_reader.build(reader.root.contents, reader.root),
         of_writer.build(writer.root.contents, writer.root),
     )
+    # These are counters, so a name is also new if the reader declares it in one more place than the writer.
     search = ValueSearch(formulas, of_reader.declared - of_writer.declared)
     given = {part.key for part in _list_conditions(written, formulas)}
     for condition in _list_conditions(read, formulas):
@@ -61,8 +94,10 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
             continue
         if found.doubt is None:
             for formula in (read, written):
+                # The result isn't needed. The validators have no limit on their work, so this evaluation goes first
+                # and raises UndecidedError if the value is too expensive to validate.
                 with suppress(OpaqueKeywordError):
-                    formulas.holds(formula, found.value)  # within the budget, which the validators don't have
+                    formulas.holds(formula, found.value)
             if writer.validator.is_valid(found.value) and not reader.validator.is_valid(found.value):
                 yield from _describe_break(reader, found.value)
                 continue
@@ -71,6 +106,7 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
 
 
 def _list_conditions(formula: Formula, formulas: Formulas) -> list[Formula]:
+    """Split a formula into the conditions that all have to hold."""
     formulas.spend()
     return [c for part in formula.parts for c in _list_conditions(part, formulas)] if formula.op == "all" else [formula]
 

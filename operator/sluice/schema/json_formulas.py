@@ -1,4 +1,44 @@
-"""A JSON Schema of any draft as a logical formula over a few kinds of conditions, so that two can be compared."""
+"""Translate a JSON Schema of any draft into a logical formula. `json_comparison` has the overview.
+
+JSON Schema has dozens of keywords, and their meaning depends on the draft. A formula has few operations, so the search
+doesn't need to know about drafts or references. For example::
+
+    {"required": ["n"], "properties": {"n": {"type": "integer", "minimum": 1}}}
+
+    all(required("n"), property("n", all(type(integer, whole), min(1))))
+
+These are the operations. `Formulas.holds` is their exact definition.
+
+    ==========  ========================  ==================================================================
+    op          arg                       holds if
+    ==========  ========================  ==================================================================
+    all                                   every part holds. Without parts, this is the schema ``true``
+    any                                   at least one part holds. Without parts, this is ``false``
+    one                                   exactly one part holds
+    not                                   its part doesn't hold
+    ref         a unique object           its part holds. This closes the cycle of a recursive ``$ref``
+    type        a set of kinds            the value has one of the kinds
+    enum        the values                the value equals one of them
+    min, max    (limit, is exclusive)     the number, or the size of any other value, is within the limit
+    multiple    a Fraction                the number is a multiple of it
+    text        (keywords, draft)         a real validator accepts the string (patterns and formats)
+    required    a name                    the object has the property
+    property    a name                    the property is missing or satisfies the part
+    properties  pattern, rest or names    each property whose name satisfies part 0 satisfies part 1
+    item        an index                  the item is missing or satisfies the part
+    items       an index                  all items from that index on satisfy the part
+    contains    a count                   at least that many items satisfy the part
+    unique                                no two items are equal
+    opaque      keywords, or an object    unknown: `Formulas.holds` raises OpaqueKeywordError
+    ==========  ========================  ==================================================================
+
+As in JSON Schema, a condition only restricts the kinds of values that it is about: ``min(1)`` for numbers holds for
+every string. Its negation therefore also says that the value is a number.
+
+To support another keyword, express it with these operations in `FormulaBuilder`. If that isn't possible, translate it
+to ``opaque``, which leads to the verdict "unknown". Never ignore a keyword that restricts values, because the
+comparison would then call a breaking change compatible. `json_value_types` reads the same formulas.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +54,7 @@ from typing import Any, Final
 import jsonschema_rs as library
 
 NUMBERS: Final = ("integer", "fraction", "whole")
-"""``whole`` is a number such as 1.0, which is no integer in draft 4."""
+"""The kinds of numbers: 1, 1.5 and 1.0. The last is a kind of its own because only draft 4 says it is no integer."""
 KINDS: Final = ("string", *NUMBERS, "boolean", "null", "object", "array")
 _KINDS_OF_TYPES: Final = {"number": NUMBERS, "integer": ("integer", "whole")}
 _KINDS_OF_SIZES: Final = {"Length": "string", "Items": "array", "Properties": "object"}
@@ -30,7 +70,7 @@ _KEYWORDS_SINCE: Final = {
 _MOST_STEPS: Final = 1_000_000
 """Limit on the work of one comparison: about a second."""
 _NO_FORMAT: Final = "\\ {[ ^"
-"""A string that has none of the formats and encodings that are checked."""
+"""A string that is invalid in every format and encoding. If a validator accepts it, it doesn't check the keyword."""
 
 
 class OpaqueKeywordError(Exception):
@@ -38,15 +78,19 @@ class OpaqueKeywordError(Exception):
 
 
 class UndecidedError(Exception):
-    """A comparison would take too long."""
+    """A comparison has used up its budget of steps."""
 
 
 @dataclass(eq=False, slots=True)
 class Formula:
-    """A condition on a JSON value. It holds for every value that isn't of one of ``kinds``.
+    """A condition on a JSON value. The module's docstring lists the operations.
 
-    ``op`` is ``all``, ``any``, ``one`` or ``not`` of ``parts``, ``ref`` for a recursive reference, ``opaque`` for a
-    keyword that isn't understood, or a condition that `Formulas.holds` defines. Equal formulas have the same ``key``.
+    Attributes:
+        kinds: the kinds of values that the condition restricts. It holds for values of all other kinds.
+        key: a number that is the same for formulas with the same structure, even if they are from different schemas.
+            This lets the search see that both schemas share a condition, without having to understand it.
+        field: the path of the value that the condition is about, such as ``.items[]``, for messages.
+        of_writer: whether the formula is from the writer's schema.
     """
 
     op: str
@@ -59,14 +103,14 @@ class Formula:
 
 
 def find_kind(value: Any) -> str:
-    """The one of `KINDS` that a parsed value has."""
+    """Return the kind of a parsed value, which is one of `KINDS`."""
     if isinstance(value, float):
         return "whole" if value.is_integer() else "fraction"
     return {str: "string", int: "integer", bool: "boolean", dict: "object", list: "array"}.get(type(value), "null")
 
 
 def freeze_value(value: Any) -> Hashable:
-    """A form of a value that is equal for the values that JSON Schema takes as equal."""
+    """Return a hashable form of a value that follows JSON Schema's equality: 1 equals 1.0, but doesn't equal true."""
     if isinstance(value, dict):
         return frozenset((name, freeze_value(part)) for name, part in value.items())
     if isinstance(value, list):
@@ -83,21 +127,27 @@ def _compile_keywords(keywords: str, draft: int) -> library.Validator:
 
 
 def _hides_siblings(schema: dict[str, Any], scope: library.Resolved) -> bool:
-    """Drafts up to 7 ignore all that is beside ``$ref``."""
+    """Return whether the schema's other keywords are ignored, as drafts up to 7 do next to ``$ref``."""
     return scope.draft <= library.Draft7 and "$ref" in schema
 
 
 def enter_scope(schema: dict[str, Any], scope: library.Resolved) -> library.Resolved:
-    """The scope of the references in a schema that stands within ``scope``. The schema's ``$id`` begins a new one."""
+    """Return the scope in which a subschema's references are resolved: ``scope``, unless it has its own ``$id``."""
     own_id = schema.get("id" if scope.draft == library.Draft4 else "$id")
     if not isinstance(own_id, str) or own_id.startswith("#") or _hides_siblings(schema, scope):
         return scope
+    # After following a reference to this schema, the scope is already the right one. A relative id must not be applied
+    # twice.
     entered = scope.resolver.base_uri.endswith(own_id.strip("./#")) and schema == scope.contents
     return scope if entered else scope.resolver.lookup(own_id)
 
 
 class Formulas:
-    """The formulas of one comparison, and its budget of steps."""
+    """Creates and evaluates the formulas of one comparison, and counts its steps.
+
+    The search can take exponential time, and users supply the schemas. So every loop or recursion whose length depends
+    on a schema has to call `spend`. Counting steps instead of seconds gives the same verdict on every machine.
+    """
 
     def __init__(self) -> None:
         self._keys: dict[Hashable, int] = {}
@@ -125,7 +175,11 @@ class Formulas:
         return Formula(op, arg, parts, kinds, self._keys.setdefault(shape, len(self._keys)), field, of_writer)
 
     def _split_one(self, one: Formula, holds: bool) -> Formula:
-        """``one`` in terms of the others, in the form that has few cases when it is to hold, or to fail."""
+        """Rewrite ``one`` with ``all``, ``any`` and ``not``.
+
+        The two forms are equivalent. The first gives the search fewer cases if the formula has to hold, and the second
+        if it has to fail (no part holds, or two do).
+        """
 
         def join(op: str, *parts: Formula) -> Formula:
             return self.make(op, None, parts, field=one.field, of_writer=one.of_writer)
@@ -136,7 +190,12 @@ class Formulas:
         return join("all", join("any", *one.parts), join("not", pairs))
 
     def holds(self, formula: Formula, value: Any) -> bool:
-        """Evaluate a formula, with at least the work of a validator. Raises OpaqueKeywordError for an opaque one."""
+        """Evaluate a formula for a value. Raises OpaqueKeywordError if it reaches an ``opaque`` formula.
+
+        This uses ``sum`` instead of ``all`` and ``any`` so that it never stops early. It thus does at least as much
+        work as a real validator, and `json_comparison` relies on that to keep expensive values away from the
+        validators.
+        """
         self.spend()
         if (kind := find_kind(value)) not in formula.kinds:
             return True
@@ -160,13 +219,13 @@ class Formulas:
                 return arg in value
             case "property":
                 return arg not in value or self.holds(parts[0], value[arg])
-            case "properties":  # those whose name fits the first part
+            case "properties":
                 return not sum(not self.holds(parts[1], value[name]) for name in value if self.holds(parts[0], name))
             case "item":
                 return arg >= len(value) or self.holds(parts[0], value[arg])
-            case "items":  # from an index on
+            case "items":
                 return not sum(not self.holds(parts[0], item) for item in value[arg:])
-            case "contains":  # at least so many
+            case "contains":
                 return bool(sum(self.holds(parts[0], item) for item in value) >= arg)
             case "unique":
                 return len(set(map(freeze_value, value))) == len(value)
@@ -174,7 +233,7 @@ class Formulas:
 
 
 class FormulaBuilder:
-    """The translation of one schema. ``declared``: how often it declares each name of a property."""
+    """Translates one schema into a formula. ``declared`` counts how often the schema declares each property name."""
 
     def __init__(self, formulas: Formulas, *, of_writer: bool, checks_formats: bool) -> None:
         self._formulas, self._of_writer, self._checks_formats = formulas, of_writer, checks_formats
@@ -186,7 +245,7 @@ class FormulaBuilder:
         return self._formulas.make(op, arg, parts, kinds, self._field, self._of_writer)
 
     def build(self, schema: Any, scope: library.Resolved, step: str = "") -> Formula:
-        """The formula of a schema that stands within ``scope``, at ``step`` from the value of its parent."""
+        """Translate a schema or subschema. ``step`` is its path from the parent's value, such as ``.name``."""
         if isinstance(schema, bool):
             return self._make("all" if schema else "any")
         scope = enter_scope(schema, scope)
@@ -196,6 +255,7 @@ class FormulaBuilder:
         outer, self._field = self._field, self._field + step
         parts = [*self._build_scalars(schema, scope.draft), *self._build_objects(schema, scope)]
         parts += [*self._build_arrays(schema, scope), *self._build_combinations(schema, scope)]
+        # These two come last, because their meaning depends on all the other keywords.
         for word, kind in (("unevaluatedProperties", "object"), ("unevaluatedItems", "array")):
             if word in schema:
                 parts += self._build_unevaluated(self._make("all", *parts), kind, self.build(schema[word], scope, "[]"))
@@ -212,6 +272,7 @@ class FormulaBuilder:
         if "const" in schema:
             yield self._make("enum", arg=[schema["const"]])
         for op in ("min", "max"):
+            # In draft 4, exclusiveMinimum is a boolean that modifies minimum. In later drafts it is a limit of its own.
             exclusive = schema.get(f"exclusive{op.title()}imum", False)
             if f"{op}imum" in schema:
                 yield self._make(op, arg=(Fraction(str(schema[f"{op}imum"])), exclusive is True), kinds=NUMBERS)
@@ -224,13 +285,18 @@ class FormulaBuilder:
             yield self._make("multiple", arg=Fraction(str(schema["multipleOf"])), kinds=NUMBERS)
         if "pattern" in schema:
             yield self._build_pattern(schema["pattern"])
+        # Whether a validator checks these keywords depends on the draft, so the validator is tried with a string that
+        # it has to reject. The formula then records a fixed draft, so that equal keywords of different drafts get the
+        # same key.
         checked = [(("contentEncoding", "contentMediaType"), library.Draft7), (("format",), library.Draft202012)]
         for words, common_draft in checked[: 1 + self._checks_formats]:
             keywords = {word: schema[word] for word in words if word in schema}
             if keywords and not _compile_keywords(json.dumps(keywords), draft).is_valid(_NO_FORMAT):
                 yield self._make("text", arg=(json.dumps(keywords), common_draft), kinds=("string",))
         content = {}
-        for word in checked[0][0]:  # whether they are checked or not, readers decode by them
+        # Consumers decode a string according to these keywords even if validators ignore them, so a change has to be
+        # noticed. Equal keywords give opaque formulas with equal keys; see `ValueSearch._find_string`.
+        for word in checked[0][0]:
             if word in schema:
                 content[word] = schema[word]
                 yield self._make("opaque", arg=json.dumps(content), kinds=("string",))
@@ -254,10 +320,12 @@ class FormulaBuilder:
             inner = self.build(schema["additionalProperties"], scope, ".*")
             yield make("properties", "rest", self._make("not", self._make("any", *named)), inner)
         if "propertyNames" in schema:
+            # A property with an invalid name has to satisfy `false`, so it can't exist.
             wrong = self._make("not", self.build(schema["propertyNames"], scope))
             yield make("properties", "names", wrong, self._make("any"))
         for word in ("dependencies", "dependentRequired", "dependentSchemas"):
             for name, inner in schema.get(word, {}).items():
+                # `required` alone holds for every value that isn't an object, so the type is needed too.
                 present = self._make("all", self._make("type", arg=frozenset({"object"})), make("required", name))
                 then = self.build({"required": inner} if isinstance(inner, list) else inner, scope)
                 yield self._make("any", self._make("not", present), self._make("all", present, then))
@@ -295,10 +363,13 @@ class FormulaBuilder:
         if "$ref" in schema:
             if (key := (scope.resolver.base_uri, schema["$ref"])) not in self._references:
                 target = scope.resolver.lookup(schema["$ref"])
+                # A reference that leads back here while the target is being built gets this placeholder.
                 recursive = self._references[key] = self._make("ref", arg=object())
                 self._references[key] = self.build(target.contents, target)
                 recursive.parts = (self._references[key],)
             yield self._references[key]
+        # A dynamic reference depends on the path of the evaluation, and a custom meta-schema can redefine keywords.
+        # The unique argument keeps such a formula from being equal to any other.
         if (
             "$dynamicRef" in schema
             or "$recursiveRef" in schema
@@ -307,10 +378,17 @@ class FormulaBuilder:
             yield self._make("opaque", arg=object())
 
     def _build_unevaluated(self, siblings: Formula, kind: str, inner: Formula) -> list[Formula]:
-        """``inner`` for each property or item, unless a sibling that covers it applies and holds."""
+        """Translate ``unevaluatedProperties`` or ``unevaluatedItems``, whose subschema is ``inner``.
+
+        A property (or item) has to satisfy ``inner`` unless another keyword of the same schema has evaluated it. A
+        keyword inside ``anyOf``, ``oneOf`` or ``if`` only counts if its branch holds. So this walks through the
+        ``siblings``, and collects the conditions under which each property is evaluated. The result is opaque if that
+        can't be expressed.
+        """
         single, many = ("property", "properties") if kind == "object" else ("item", "items")
-        cases: dict[Any, list[Formula]] = {}
-        patterns, everything = [], []
+        cases: dict[Any, list[Formula]] = {}  # for each name or index, the conditions under which it is evaluated
+        patterns = []  # names that match one of these are always evaluated
+        everything = []  # if one of these conditions holds, all properties or items are evaluated
         todo: list[tuple[Formula, tuple[Formula, ...]]] = [(siblings, ())]
         while todo:
             self._formulas.spend()
@@ -327,6 +405,7 @@ class FormulaBuilder:
                 part.op in ("ref", "opaque", "contains") or (part.op, part.arg) == (many, "pattern")
             ):
                 return [self._make("opaque", arg=object())]
+        # A name that is always evaluated, by a pattern or under the empty condition, needs no formula.
         each = [
             self._make("any", *conditions, self._make(single, inner, arg=name, kinds=(kind,)))
             for name, conditions in cases.items()

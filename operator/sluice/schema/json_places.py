@@ -1,4 +1,12 @@
-"""The declarations of a JSON Schema for each place in a value: its types, its format, and the unit of a time."""
+"""Look up what a JSON Schema declares for a position in a value: its types, its format, and its unit of time.
+
+A migration needs this to write a result in the form that the target's schema expects. For example, a timestamp becomes
+a number if the field's ``title`` is ``io.debezium.time.MicroTimestamp``, and a string otherwise.
+
+A *place* is such a position, for example ``value.items[].price``. Start at `JsonPlaces.top`, and go down with
+`JsonPlace.enter` and `JsonPlace.enter_item`. Unlike the formulas of `json_formulas`, places are approximate: they merge
+all branches of ``anyOf``, ``oneOf`` and ``if``. That is safe because each result is validated afterwards.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +30,7 @@ _Part = tuple[dict[str, Any], "Resolver"]
 
 
 class JsonPlace:
-    """The parts of a schema that can apply to one place. All alternatives count, since no value is looked at."""
+    """All subschemas that can apply to one position in a value, from every branch of the schema."""
 
     def __init__(self, places: JsonPlaces, declarations: list[list[_Part]]) -> None:
         self._places = places
@@ -50,7 +58,7 @@ class JsonPlace:
 
     @cached_property
     def others(self) -> JsonPlace:
-        """The properties that aren't declared by name."""
+        """The place of all properties that aren't declared by name."""
         return self._places.find(
             (part, resolver)
             for node, resolver in self._parts
@@ -59,7 +67,7 @@ class JsonPlace:
 
     @cached_property
     def items(self) -> list[JsonPlace]:
-        """The items of a tuple, and last all further ones."""
+        """The places of an array's items: one for each item of a tuple, followed by one for all remaining items."""
         split = [(*_split_items(node), resolver) for node, resolver in self._parts]
         return [
             self._places.find((first[at] if at < len(first) else rest, resolver) for first, rest, resolver in split)
@@ -87,7 +95,7 @@ class JsonPlace:
 
 
 class JsonPlaces:
-    """The places of one schema, from ``top`` on. Each is made once, so a recursive schema has few."""
+    """The places of one schema. Places are cached by their subschemas, so a recursive schema has a finite number."""
 
     def __init__(self, root: Resolved) -> None:
         self._targets: dict[tuple[str, str], tuple[Any, Resolver]] = {}
@@ -95,20 +103,20 @@ class JsonPlaces:
         self.top = self.find([(root.contents, root.resolver)])
 
     def find(self, declarations: Iterable[tuple[Any, Resolver]]) -> JsonPlace:
-        """The place for which a schema has these declarations."""
+        """Return the place that these subschemas describe."""
         objects = [(node, resolver) for node, resolver in declarations if isinstance(node, dict)]
-        key = frozenset(id(node) for node, _ in objects)  # the places keep their objects alive
+        key = frozenset(id(node) for node, _ in objects)  # ids stay unique, since the places keep the objects alive
         if key not in self._places:
             self._places[key] = JsonPlace(self, [self._expand(*one) for one in objects])
         return self._places[key]
 
     def _expand(self, first: dict[str, Any], resolver: Resolver) -> list[_Part]:
-        """A declaration, with all that it refers to or combines."""
+        """Return a subschema and all subschemas that it includes through references and combinations."""
         from jsonschema_rs import ReferencingError
 
         parts: dict[int, _Part] = {}
         todo: list[tuple[Any, Resolver]] = [(first, resolver)]
-        for node, scope in todo:  # which grows meanwhile
+        for node, scope in todo:  # the loop appends to this list
             if not isinstance(node, dict) or id(node) in parts:
                 continue
             own = scope
@@ -117,7 +125,8 @@ class JsonPlaces:
                     own = scope.lookup(name).resolver
             parts[id(node)] = node, own
             for word in ("$ref", "$dynamicRef", "$recursiveRef"):
-                with suppress(ReferencingError):  # nor do all have these; the validator has resolved those that count
+                # The schema has compiled, so a reference can only fail here if its draft ignores the keyword.
+                with suppress(ReferencingError):
                     todo += [self._follow(own, node[word])] if isinstance(node.get(word), str) else []
             lists = (node[word] for word in ("allOf", "anyOf", "oneOf") if isinstance(node.get(word), list))
             todo += [(part, own) for some in (*lists, (node.get("then"), node.get("else"))) for part in some]
@@ -134,7 +143,7 @@ def describe_changes(reader: JsonPlace, writer: JsonPlace) -> MigrationChanges:
     """The properties that only one of two schemas has, and the times whose unit changes."""
     differences, dropped, defaulted, converted = [], list[str](), list[str](), []
     todo, seen = [(reader, writer, "value")], {(reader, writer)}
-    for new, old, where in todo:  # which grows meanwhile
+    for new, old, where in todo:  # the loop appends to this list
         if len(todo) > _MOST_PAIRS:
             differences.append(SchemaDifference(ChangeVerdict.UNKNOWN, "", "the schemas are too complex to compare"))
             break

@@ -1,4 +1,8 @@
-"""Compile a JSON Schema with its imports, and validate, read and convert values."""
+"""Compile a JSON Schema with its imports, and validate, read and convert values.
+
+The library ``jsonschema_rs`` validates. Sluice's own code compares two schemas (`json_comparison` has the overview),
+and finds the types and units of fields (`json_value_types`, `json_places`).
+"""
 
 from __future__ import annotations
 
@@ -32,11 +36,11 @@ if TYPE_CHECKING:
 
 _HOST: Final = "https://imports.invalid/"
 _BASE: Final = _HOST + "_/" * 8
-"""The address of a definition without ``$id``. Its folders keep ``../a.json`` and ``a.json`` apart."""
+"""The made-up address of a schema without ``$id``. Its directories keep ``../a.json`` and ``a.json`` distinct."""
 _DEEPEST_SCHEMA: Final = 256
 _LIGHT_REFERENCES: Final = 10
 _LIGHT_PATTERNS: Final = 200
-"""A schema with more references, or characters in patterns, is compiled in a child process first."""
+"""A schema with more references, or more characters in patterns, is first compiled in a child process with limits."""
 _TRIAL: Final = """
 import json, jsonschema_rs, orjson
 from sluice.schema.json_schema import JsonSchema, SchemaText
@@ -61,7 +65,8 @@ class JsonSchema:
 
     def __init__(self, text: SchemaText, *, is_trial: bool = False) -> None:
         """Compile a schema, which may wait for a child process. Raises a ValueError with the location of a mistake."""
-        # Both are compiled: one core validates 375,000 records of 80 bytes a second, 8,000 with jsonschema and json.
+        # Both libraries are native code. With them, one core validates 375,000 records of 80 bytes per second,
+        # compared with 8,000 for jsonschema and json.
         import jsonschema_rs
         import orjson
 
@@ -81,7 +86,8 @@ class JsonSchema:
             except jsonschema_rs.ValidationError as error:
                 if error.instance_path[-1:] != ["items"] or "$schema" in self._document:
                     raise
-                self._draft = jsonschema_rs.Draft7  # as Confluent's registry assumes, in which `items` can be a list
+                # Confluent's registry assumes draft 7 for a schema without $schema, and there `items` can be a list.
+                self._draft = jsonschema_rs.Draft7
                 self.validator = self._compile()
         except jsonschema_rs.ValidationError as error:
             files = {"": self._document} | {f"the import {name}: ": file for name, file in self._imports.items()}
@@ -105,7 +111,7 @@ class JsonSchema:
             self._addresses.setdefault(_normalize(urljoin(base, name)), name)
 
     def _find_import(self, address: str, /) -> Any:
-        """The import whose name, as a reference in any file so far, or whose ``$id`` is this address."""
+        """Return the import at an address. It matches by its name, relative to any file loaded so far, or by its id."""
         by_id = (name for name, file in self._imports.items() if _normalize(_find_id(file)) == unquote(address))
         if (name := self._addresses.get(unquote(address)) or next(by_id, None)) is None:
             raise LookupError(address)
@@ -161,7 +167,7 @@ class JsonSchema:
                 if is_valid(value := loads(payload)):
                     return value
             except ValueError:
-                pass  # `convert` says why
+                pass  # `convert` raises the error with the reason
             return loads(convert(payload))
 
         return read
@@ -171,7 +177,7 @@ class JsonSchema:
         return self.parse_with_units(self._require_valid(payload))
 
     def parse_with_units(self, payload: bytes) -> Any:
-        """As `parse_exactly`, but the numbers that this schema calls times know their unit."""
+        """Parse like `parse_exactly`, but return a `TimeCount` for each number that this schema declares as a time."""
         if not self._has_units:
             return parse_exactly(payload)
         from sluice.schema.json_values import add_units
@@ -267,7 +273,7 @@ class JsonSchema:
 
     def compare(self, writer: JsonSchema) -> list[SchemaDifference]:
         """The reasons that this schema rejects values that ``writer`` accepts, and notes."""
-        from sluice.schema.json_comparison import compare_json_schemas  # here, since workers never compare
+        from sluice.schema.json_comparison import compare_json_schemas  # imported late: workers never need it
 
         parts = [(s.text.checks_formats, json.dumps([s._document, s._imports], sort_keys=True)) for s in (self, writer)]
         return [] if parts[0] == parts[1] else compare_json_schemas(self, writer)
@@ -293,7 +299,7 @@ def _parse_with(payload: bytes, parse_number: Callable[[str], Any]) -> Any:
         return made
 
     try:
-        orjson.loads(payload)  # which is stricter
+        orjson.loads(payload)  # rejects what `json` would let pass, such as NaN
         return json.loads(payload, parse_int=parse_number, parse_float=parse_number, object_pairs_hook=make_object)
     except (ValueError, ArithmeticError, RecursionError):
         raise MisfitError("it isn't JSON, or is nested too deeply") from None
@@ -319,7 +325,7 @@ def _parse_document(text: str, subject: str) -> Any:
 def _is_heavy(nodes: list[Any]) -> bool:
     """Whether the library might take long to compile these documents: a few bytes can cost it minutes or gigabytes."""
     references = patterns = 0
-    for node in nodes:  # which grows meanwhile
+    for node in nodes:  # the loop appends to this list
         if isinstance(node, dict):
             references += len(node.keys() & {"$ref", "$dynamicRef", "$recursiveRef"})
             patterns += len(node["pattern"]) if isinstance(node.get("pattern"), str) else 0

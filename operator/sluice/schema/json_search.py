@@ -1,4 +1,32 @@
-"""Search for a JSON value that fulfils some formulas and violates others, or prove that there is none."""
+"""Find a JSON value that satisfies some formulas and violates others, or prove that there is none.
+
+`json_comparison` explains what this is for, and `json_formulas` lists the operations of formulas.
+
+The input is a list of *claims*. A claim is a formula together with whether it has to hold. For each kind of value
+(string, integer, object and so on), the search does this:
+
+1. `_expand` takes the logical operations apart. That leaves *facts*, which are claims about simple conditions such as
+   ``min``, and *choices*, which are lists of claims of which at least one has to be true.
+2. A solver for that kind, such as `_find_number`, builds a value from the facts alone. The solvers for objects and
+   arrays start a new search for each property or item.
+3. If that value doesn't satisfy the choices, `_branch` picks one choice and repeats these steps for each option.
+
+For example, take the claims that ``all(type(integer), min(0))`` holds and that ``any(max(-1), min(1))`` doesn't. All
+kinds but integers contradict the type. For integers, the facts are "at least 0", "not at most -1" and "not at least 1",
+so `_find_number` returns 0.
+
+Every function of the search has three possible results, and it is essential to keep them apart:
+
+- ``FoundValue(value)`` is a candidate. It may be wrong, since the real validators check it afterwards.
+- ``FoundValue(doubt=field)`` means that no value was found, but that one may exist. For example, the search can't
+  reason about regular expressions, and only tries some strings.
+- ``None`` is a proof that no value exists. Nothing checks it, and a wrong ``None`` lets a breaking change pass as
+  compatible. If a solver has only run out of ideas, it must return a doubt, as `_try_values` does.
+
+The search makes one assumption. Most schemas allow undeclared properties, so adding an optional property would strictly
+be a breaking change: an old record could have used that name for something else. The search assumes that no record
+does, and lists the field in `ValueSearch.assumed`, so that the user gets a note.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +43,9 @@ from typing import Any, Final
 from sluice.schema.json_formulas import KINDS, NUMBERS, Formula, Formulas, OpaqueKeywordError, find_kind
 
 Claim = tuple[Formula, bool]
-"""A formula, and whether it is to hold."""
+"""A formula, and whether it has to hold (True) or has to fail (False)."""
 _Choice = list[Claim]
-"""Claims of which one is enough."""
+"""Claims of which at least one has to be true."""
 
 _STRINGS: Final = (
     *("a", "", "A", "0", " ", "-", "é", "2026-01-01T00:00:00Z", "2026-01-01", "00:00:00Z", "P1D", "a@example.com"),
@@ -32,21 +60,38 @@ _STRINGS: Final = (
         "\\ {[",
     ),
 )
+"""Strings to try: a few short ones, examples of common formats and encodings, and one that has no format."""
 _LONGEST_EXAMPLE: Final = 1_100_000
 _MOST_NUMBERS: Final = 100
-"""Numbers that are tried, besides those that a claim rules out by name."""
+"""How many steps from its start `_find_number` tries. It tries one more for each value that an ``enum`` excludes."""
 
 
 @dataclass(frozen=True, slots=True)
 class FoundValue:
-    """A value for some claims. With ``doubt``, the field at which none was found, though there may be one."""
+    """A candidate value. If ``doubt`` is set, no value was found for that field, although one may exist.
+
+    The field of the top-level value is the empty string, so test ``doubt`` with ``is None``.
+    """
 
     value: Any = None
     doubt: str | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class _PropertyRules:
+    """The facts that restrict an object's properties.
+
+    Attributes:
+        by_name: for each property that a fact mentions by name, the claims about its value.
+        general: the ``properties`` formulas that have to hold. Each applies to all names that satisfy its first part.
+    """
+
+    by_name: dict[str, list[Claim]]
+    general: list[Formula]
+
+
 def _pick_first(results: Iterable[FoundValue | None]) -> FoundValue | None:
-    """The first value; else the first doubt; None if there is provably no value."""
+    """Combine the results of alternatives: the first value, otherwise the first doubt, otherwise None."""
     doubtful = None
     for result in results:
         if result and result.doubt is None:
@@ -60,11 +105,16 @@ def _select(facts: Iterable[Claim], op: str, holds: bool = True) -> list[Formula
 
 
 def _find_range(facts: Sequence[Claim], step: Fraction | int) -> tuple[Any, Any]:
-    """The least and greatest multiplier of ``step`` within the limits. With a step of 0, the limits themselves."""
+    """Return the lowest and highest n for which ``n * step`` satisfies the ``min`` and ``max`` facts.
+
+    With a step of 1, this is the range of a length or size. With a step of 0, it returns the limits themselves, whether
+    they are exclusive or not.
+    """
     low: Any = -math.inf
     high: Any = math.inf
     for formula, holds in facts:
         if formula.op in ("min", "max"):
+            # Negation swaps both the direction and the exclusiveness: "not at least 3" is "less than 3".
             limit, exclusive = Fraction(formula.arg[0]) / (step or 1), formula.arg[1] == holds
             if (formula.op == "min") == holds:
                 low = max(low, limit if not step else math.floor(limit) + 1 if exclusive else math.ceil(limit))
@@ -74,10 +124,11 @@ def _find_range(facts: Sequence[Claim], step: Fraction | int) -> tuple[Any, Any]
 
 
 class ValueSearch:
-    """A search by cases. It takes for granted that writers don't send ``new_names`` where they don't declare them.
+    """The search for the values of one comparison. ``new_names`` are the properties that the reader's schema adds.
 
-    ``assumed``: the fields at which that mattered. ``unchecked``: for a field of doubt, why readers break there
-    although validators don't.
+    Attributes:
+        assumed: the fields for which a proof assumed that old records don't contain a new property, in order.
+        unchecked: for the field of a doubt, the reason why consumers break there although validators accept the value.
     """
 
     def __init__(self, formulas: Formulas, new_names: Container[str]) -> None:
@@ -88,17 +139,20 @@ class ValueSearch:
         self.unchecked: dict[str, str] = {}
 
     def find(self, claims: Sequence[Claim]) -> FoundValue | None:
-        """A value that fulfils all claims; None if there is none."""
+        """Return a value that satisfies all claims, a doubt, or None if no such value exists. Results are cached."""
         self._formulas.spend(1 + len(claims))
         key = frozenset((formula.key, formula.of_writer, holds) for formula, holds in claims)
         if key in self._results:
             self._reused.add(key)
             return self._results[key]
-        # The smallest value for these claims has no part for the same claims: so recursion ends with None.
-        known, self._results[key] = len(self._results), None
+        # With a recursive schema, the search for a property can lead back to the same claims. That inner search may
+        # return None: if a part of a value satisfied the same claims, the part itself would be a smaller solution.
+        cached_before = len(self._results)
+        self._results[key] = None
         result = _pick_first(self._search(kind, {}, [], claims) for kind in KINDS)
-        while result and key in self._reused and len(self._results) > known:
-            self._results.popitem()  # it may rest on that None
+        # If that provisional None was used and has turned out to be wrong, so may be all results cached since then.
+        while result and key in self._reused and len(self._results) > cached_before:
+            self._results.popitem()
         self._results[key] = result
         return result
 
@@ -106,7 +160,11 @@ class ValueSearch:
         self, kind: str, known: dict[tuple[int, bool], Claim], choices: list[_Choice], claims: Sequence[Claim],
         *, branches: bool = True,
     ) -> FoundValue | None:  # fmt: skip
-        """Add claims to the ``known`` ones, and try the cases. Without ``branches``, only None is conclusive."""
+        """Find a value of one kind that satisfies the ``known`` claims, the open ``choices`` and the new ``claims``.
+
+        With ``branches=False``, this is a quick test for a contradiction: None is still a proof, but a value may
+        violate the choices.
+        """
         if any((formula.key, not holds) in known for formula, holds in claims):
             return None
         known, choices = dict(known), list(choices)
@@ -119,6 +177,8 @@ class ValueSearch:
         solve = {"string": self._find_string, "object": self._find_object, "array": self._find_array}.get(kind)
         if (result := solve(facts) if solve else self._find_number(kind, facts)) is None:
             return None
+        # Apply the assumption about new properties (see the module's docstring). If only an open choice of the writer
+        # declares the property, the answer depends on the option, so the search has to branch.
         new = [f for f in _select(facts, "property", False) if not f.of_writer and f.arg in self._new_names]
         new = [f for f in new if not self._is_declared(f.arg, (fact for fact, _ in facts))]
         for formula in new:
@@ -132,14 +192,17 @@ class ValueSearch:
     def _expand(
         self, kind: str, known: dict[tuple[int, bool], Claim], choices: list[_Choice], todo: list[Claim]
     ) -> bool:
-        """Take claims apart into ``known`` and ``choices``. Returns False at a contradiction."""
+        """Take the claims in ``todo`` apart into ``known`` and ``choices``. Return False at a contradiction."""
         for formula, holds in todo:
             self._formulas.spend()
             op, same = formula.op, known.get((formula.key, holds))
+            # If both schemas contain a formula, keep the writer's copy, because `_is_declared` looks for that.
             if same and same[0].of_writer >= formula.of_writer:
                 continue
             if kind not in formula.kinds or op == "type":
-                if holds != (op != "type" or kind in formula.arg):
+                # The kind alone decides: a condition on other kinds always holds.
+                is_true = kind in formula.arg if op == "type" else True
+                if holds != is_true:
                     return False
                 continue
             if (formula.key, not holds) in known:
@@ -148,13 +211,14 @@ class ValueSearch:
             if op == "one":
                 todo.append((self._formulas.split_one(formula, holds), holds))
             elif op in ("not", "ref") or op == ("all" if holds else "any"):
+                # An `all` that holds, or an `any` that fails, makes a claim about each of its parts.
                 todo += [(part, holds != (op == "not")) for part in formula.parts]
             elif op in ("all", "any"):
                 choices.append([(part, holds) for part in formula.parts])
-        return all(choices)
+        return all(choices)  # a choice without options can't be satisfied
 
     def _branch(self, kind: str, known: dict[tuple[int, bool], Claim], choices: list[_Choice]) -> FoundValue | None:
-        """Try the options of the choice that has the fewest left. A choice that is made already is dropped."""
+        """Pick the choice with the fewest possible options, which keeps the search small, and try each of them."""
 
         def is_possible(formula: Formula, holds: bool) -> bool:
             return self._search(kind, known, choices, [(formula, holds)], branches=False) is not None
@@ -164,6 +228,7 @@ class ValueSearch:
         for choice in list(rest):
             options = [option for option in choice if is_possible(*option)]
             if not all(is_possible(formula, not holds) for formula, holds in options):
+                # One option can't be false, so the known claims already satisfy this choice.
                 rest.remove(choice)
             elif best is None or len(options) < len(best[1]):
                 best = choice, options
@@ -175,7 +240,7 @@ class ValueSearch:
         return _pick_first(self._search(kind, known, rest, [option]) for option in best[1])
 
     def _is_declared(self, name: str, formulas: Iterable[Formula]) -> bool:
-        """Whether one of the writer's formulas says anything about a property."""
+        """Return whether any of these formulas is from the writer's schema and may restrict the property ``name``."""
         for formula in formulas:
             self._formulas.spend()
             if not formula.of_writer:
@@ -192,7 +257,7 @@ class ValueSearch:
         return False
 
     def _fits(self, value: Any, facts: Iterable[Claim], choices: Iterable[_Choice] = ()) -> bool:
-        """Whether a value may fulfil claims and choices. The real validators have the last word."""
+        """Return False only if the value certainly violates a fact or a choice. Opaque formulas count as satisfied."""
 
         def may_hold(formula: Formula, holds: bool) -> bool:
             with suppress(OpaqueKeywordError):
@@ -202,17 +267,24 @@ class ValueSearch:
         return all(may_hold(*fact) for fact in facts) and all(any(may_hold(*o) for o in choice) for choice in choices)
 
     def _try_values(self, values: Iterable[Any], facts: Sequence[Claim]) -> FoundValue:
+        """Return the first value that fits the facts. Otherwise return a doubt, since other values might fit."""
         found = next((FoundValue(value) for value in values if self._fits(value, facts)), None)
         return found or FoundValue(doubt=max((formula.field for formula, _ in facts), key=len, default=""))
 
     def _find_number(self, kind: str, facts: Sequence[Claim]) -> FoundValue | None:
+        """Choose a step of which every solution is a multiple, and try the multiples that are nearest to 0.
+
+        Fractions without a ``multiple`` fact have no such step, so any step that is fine enough for the range is used.
+        """
+        # An integer is a multiple of 1, and a fraction must not be one.
         steps = [formula.arg for formula in _select(facts, "multiple")] + [Fraction(1)] * (kind != "fraction")
         avoided = [formula.arg for formula in _select(facts, "multiple", False)] + [Fraction(1)] * (kind == "fraction")
         if steps:
+            # This is the least common multiple of fractions.
             step = Fraction(math.lcm(*(s.numerator for s in steps)), math.gcd(*(s.denominator for s in steps)))
             if any(step % other == 0 for other in avoided):
                 return None
-        else:  # any fraction: take steps that are fine enough for the range
+        else:
             low, high = _find_range(facts, 0)
             if low > high:
                 return None
@@ -226,10 +298,12 @@ class ValueSearch:
         numbers = (times * step for times in near if low <= times <= high)
         values = (int(number) if kind == "integer" else float(number) for number in numbers)
         result = self._try_values((value for value in values if find_kind(value) == kind), facts)
+        # A failure is a proof only if every possible number was tried.
         all_tried = high - low < tries and (bool(steps) or len(set(_find_range(facts, 0))) == 1)
         return None if result.doubt is not None and all_tried else result
 
     def _find_string(self, facts: Sequence[Claim]) -> FoundValue | None:
+        """Find a string. If only the reader declares how its content is encoded, record that in ``unchecked``."""
         if (result := self._try_strings(facts)) is None:
             return None
         for content in _select(facts, "opaque", False):
@@ -239,6 +313,7 @@ class ValueSearch:
         return result
 
     def _try_strings(self, facts: Sequence[Claim]) -> FoundValue | None:
+        """Try likely strings. Only the limits on the length can prove that there is none."""
         low, high = _find_range(facts, 1)
         if (low := max(low, 0)) > high or (high == 0 and not self._fits("", facts)):
             return None
@@ -254,82 +329,130 @@ class ValueSearch:
         return self._try_values(chain(padded, longer, numbered), facts)
 
     def _find_object(self, facts: Sequence[Claim]) -> FoundValue | None:
-        make, rules = self._formulas.make, _select(facts, "properties")
-        named: dict[str, list[Claim]] = {}
-        for formula, holds in facts:
-            if formula.op == "property":
-                named.setdefault(formula.arg, []).append((formula.parts[0], holds))
-            elif formula.op == "required":
-                named.setdefault(formula.arg, []).extend([] if holds else [(make("any"), True)])
-        if any(_has_opaque(rule.parts[0], self._formulas) for rule in rules):
-            return self._try_values([{}], facts)
+        """Build a small object, by adding only the properties that the facts demand.
 
-        def find_named(name: str, *more: Claim) -> FoundValue | None:
-            ruled = [(rule.parts[1], True) for rule in rules if self._formulas.holds(rule.parts[0], name)]
-            found = self.find([*named.get(name, ()), *ruled, *more])
-            return found and FoundValue({name: found.value}, found.doubt)
-
-        def find_unnamed(of_name: list[Claim], of_value: list[Claim], left: list[Formula]) -> FoundValue | None:
-            if not (name := self.find(of_name)) or not (found := self.find(of_value)):
-                return None
-            if not left:
-                return FoundValue({name.value: found.value}, found.doubt if name.doubt is None else name.doubt)
-            selector, inner = left[0].parts
-            cases = ((False, of_value), (True, [*of_value, (inner, True)]))
-            return _pick_first(find_unnamed([*of_name, (selector, fits)], case, left[1:]) for fits, case in cases)
-
-        def find_entry(of_name: list[Claim], of_value: list[Claim], taken: Collection[str]) -> FoundValue | None:
-            names = (name for name in named if name not in taken and self._fits(name, of_name))
-            other = [(make("type", frozenset({"string"})), True), (make("enum", [*named, *taken]), False)]
-            last = (find_unnamed([*of_name, *other], of_value, rules) for _ in range(1))
-            return _pick_first(chain((find_named(name, *of_value) for name in names), last))
-
-        needed = dict.fromkeys(f.arg for f in _select(facts, "required") + _select(facts, "property", False))
-        low, high = _find_range(facts, 1)
-        if max(low, len(needed)) > high:
+        The helpers return each property as an *entry*, which is an object with only that property.
+        """
+        rules = self._collect_property_rules(facts)
+        if any(_has_opaque(rule.parts[0], self._formulas) for rule in rules.general):
+            return self._try_values([{}], facts)  # it is unknown which names such a rule applies to
+        # A `property` formula holds if the property is missing, so violating it requires the property.
+        needed = dict.fromkeys(fact.arg for fact in _select(facts, "required") + _select(facts, "property", False))
+        fewest, most = _find_range(facts, 1)
+        if max(fewest, len(needed)) > most:
             return None
         value: dict[str, Any] = {}
-
-        def find_entries() -> Iterator[FoundValue | None]:
-            yield from map(find_named, needed)
-            for broken in _select(facts, "properties", False):
-                claims = [(broken.parts[0], True)], [(broken.parts[1], False)]
-                if self._fits(value, [(broken, True)]):
-                    yield find_entry(*claims, value) or find_entry(*claims, ())
-            while len(value) < low and not doubts:
-                yield find_entry([], [], value)
-
         doubts: list[FoundValue] = []
-        for entry in find_entries():
+
+        def add(entry: FoundValue | None) -> bool:
+            """Return False if the entry can't exist. A doubt doesn't end the search: a proof may still follow."""
             if entry is None:
-                return None
+                return False
             if entry.doubt is None:
                 value.update(entry.value)
             else:
                 doubts.append(entry)
+            return True
+
+        for name in needed:
+            if not add(self._find_named_entry(rules, name, [])):
+                return None
+        for rule in _select(facts, "properties", False):
+            is_still_satisfied = self._fits(value, [(rule, True)])
+            if is_still_satisfied and not add(self._find_violating_entry(rules, rule, value)):
+                return None
+        while len(value) < fewest and not doubts:
+            if not add(self._find_entry(rules, [], [], taken=value)):
+                return None
+        # The entries were found one by one, so the whole object can still violate a fact such as maxProperties.
         return doubts[0] if doubts else self._try_values([value], facts)
 
+    def _collect_property_rules(self, facts: Sequence[Claim]) -> _PropertyRules:
+        by_name: dict[str, list[Claim]] = {}
+        for formula, holds in facts:
+            if formula.op == "property":
+                by_name.setdefault(formula.arg, []).append((formula.parts[0], holds))
+            elif formula.op == "required":
+                claims = by_name.setdefault(formula.arg, [])
+                if not holds:  # the property must be missing, so its value gets a claim that nothing satisfies
+                    claims.append((self._formulas.make("any"), True))
+        return _PropertyRules(by_name, _select(facts, "properties"))
+
+    def _find_violating_entry(self, rules: _PropertyRules, rule: Formula, taken: Collection[str]) -> FoundValue | None:
+        """Find an entry that violates a ``properties`` formula: the rule applies to its name, and rejects its value."""
+        of_name, of_value = [(rule.parts[0], True)], [(rule.parts[1], False)]
+        # A new property leaves the others as they are. But None is a proof only after the taken names were tried too.
+        return self._find_entry(rules, of_name, of_value, taken) or self._find_entry(rules, of_name, of_value, ())
+
+    def _find_entry(
+        self, rules: _PropertyRules, of_name: list[Claim], of_value: list[Claim], taken: Collection[str]
+    ) -> FoundValue | None:
+        """Find an entry whose name isn't ``taken``, and whose name and value satisfy these claims."""
+        make = self._formulas.make
+        is_other_name = [(make("type", frozenset({"string"})), True), (make("enum", [*rules.by_name, *taken]), False)]
+
+        def try_names() -> Iterator[FoundValue | None]:
+            for name in rules.by_name:
+                if name not in taken and self._fits(name, of_name):
+                    yield self._find_named_entry(rules, name, of_value)
+            yield self._find_unnamed_entry(rules.general, [*of_name, *is_other_name], of_value)
+
+        return _pick_first(try_names())
+
+    def _find_named_entry(self, rules: _PropertyRules, name: str, of_value: list[Claim]) -> FoundValue | None:
+        """Find the entry for a given name. Its value satisfies ``of_value`` and all rules that apply to the name."""
+        general = [(rule.parts[1], True) for rule in rules.general if self._formulas.holds(rule.parts[0], name)]
+        found = self.find([*rules.by_name.get(name, ()), *general, *of_value])
+        return found and FoundValue({name: found.value}, found.doubt)
+
+    def _find_unnamed_entry(
+        self, general: list[Formula], of_name: list[Claim], of_value: list[Claim]
+    ) -> FoundValue | None:
+        """Find an entry by searching for its name as well as for its value.
+
+        The name decides which of the ``general`` rules apply to the value. So each rule gives two cases: either the
+        name doesn't match the rule, or it does and the value satisfies the rule.
+        """
+        if not (name := self.find(of_name)) or not (found := self.find(of_value)):
+            return None
+        if not general:
+            return FoundValue({name.value: found.value}, found.doubt if name.doubt is None else name.doubt)
+        selector, inner = general[0].parts
+        cases = (
+            ([*of_name, (selector, False)], of_value),
+            ([*of_name, (selector, True)], [*of_value, (inner, True)]),
+        )
+        return _pick_first(self._find_unnamed_entry(general[1:], *case) for case in cases)
+
     def _find_array(self, facts: Sequence[Claim]) -> FoundValue | None:
-        # Pairs of a first index and a claim: for all items from there on, and for so many of them.
+        """Build a short array: work out its possible lengths, assign the claims to indexes, and find each item."""
+        # (index, claim): every item from that index on satisfies the claim.
         every = [(f.arg, (f.parts[0], True)) for f in _select(facts, "items")]
         every += [(0, (f.parts[0], False)) for f in _select(facts, "contains", False) if f.arg == 1]
+        # (index, claim, count): at least that many items from that index on satisfy the claim.
         some = [(f.arg, (f.parts[0], False), 1) for f in _select(facts, "items", False)]
         some += [(0, (f.parts[0], True), f.arg) for f in _select(facts, "contains") if f.arg]
+        # (index, claim): the item at that index satisfies the claim. If the claim is negative, the item has to exist.
         single = [(f.arg, (f.parts[0], holds)) for f, holds in facts if f.op == "item"]
+        # From this index on, all items have the same claims, so one of them can stand for the rest.
         tail = max([0, *(at + 1 for at, _ in single), *(at for at, _ in every)])
 
         def list_claims(index: int) -> list[Claim]:
             return [claim for at, claim in every if at <= index] + [claim for at, claim in single if at == index]
 
         low, high = _find_range(facts, 1)
+        # The array has to end before the first index for which no item exists.
         high = min(high, next((at for at in range(tail + 1) if not self.find(list_claims(at))), high))
         low = max(0, low, *(at + 1 for at, claim in single if not claim[1]), *(at + times for at, _, times in some))
         low = max(low, 2 * len(_select(facts, "unique", False)))
         if low > high:
             return None
+        # "Fewer than n items match" is impossible if n is 0, or if another fact demands n items that all match.
         for few in _select(facts, "contains", False):
             if not few.arg or any(n >= few.arg and not self.find([c, (few.parts[0], False)]) for _, c, n in some):
                 return None
+        # Give each claim of `some` the first indexes that can take it. This is greedy, so it proves nothing if an item
+        # fails later. The only proof is that no index at all can take the claim.
         placed: dict[int, list[Claim]] = {}
         for first, claim, times in some:
             if not any(self.find([*list_claims(at), claim]) for at in range(first, min(max(first, tail) + 1, high))):
@@ -347,16 +470,18 @@ class ValueSearch:
             if not (item := self.find(claims)) or item.doubt is not None:
                 return item or self._try_values((), facts)
             value.append(item.value)
+        # The second and third candidates repeat an item, in case uniqueItems has to be violated.
         return self._try_values([value, value + value[-1:], value[:1] * len(value)], facts)
 
 
 def _has_opaque(formula: Formula, formulas: Formulas) -> bool:
+    """Return whether evaluating the formula may reach an opaque one. References count, since they can form cycles."""
     formulas.spend()
     return formula.op in ("opaque", "ref") or any(_has_opaque(part, formulas) for part in formula.parts)
 
 
 def _list_values(kind: str, facts: Sequence[Claim]) -> list[Any] | None:
-    """All values of a kind that come into question, if they are few."""
+    """Return all possible values of a kind if they can be listed, as for an ``enum`` or a boolean. Otherwise None."""
     for enum in _select(facts, "enum"):
         values = list(enum.arg.values())
         if kind in NUMBERS:  # 1 and 1.0 are equal
@@ -369,12 +494,12 @@ def _list_values(kind: str, facts: Sequence[Claim]) -> list[Any] | None:
 
 @lru_cache(256)
 def _sample_pattern(keywords: str) -> list[str]:
-    """The first and the last string, in sorted order, that a pattern may match."""
+    """Return RE2's lower and upper bound for the strings that match a pattern. They often match it themselves."""
     import re2
 
     options = re2.Options()
     options.log_errors = False
-    with suppress(re2.error, KeyError):  # another dialect, or no pattern: other strings are tried
+    with suppress(re2.error, KeyError):  # RE2 doesn't know the syntax, or this is a format and not a pattern
         ends = re2.compile(json.loads(keywords)["pattern"], options).possiblematchrange(64)
         return [end.decode(errors="ignore") for end in ends]
     return []

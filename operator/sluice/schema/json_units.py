@@ -1,4 +1,9 @@
-"""Compare the units of times in two JSON Schemas. Kafka Connect's converter states them only in ``title``."""
+"""Find fields whose unit of time differs between two JSON Schemas.
+
+Kafka Connect's converter writes a time as an integer, and records the unit only in the ``title``. If that changes from
+``io.debezium.time.Timestamp`` to ``io.debezium.time.MicroTimestamp``, every value is still valid, but consumers read it
+wrong by a factor of 1,000. Formulas ignore titles, so this module walks through both schemas separately.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +30,13 @@ class _Subschema(NamedTuple):
 
 
 def compare_units(reader: JsonSchema, writer: JsonSchema, top: str) -> Iterator[SchemaDifference]:
-    """The places whose numbers the reader takes in another unit. Raises UndecidedError if that is too much work."""
+    """Yield the fields that the reader interprets in another unit. Raises UndecidedError if that is too much work."""
     if not all(map(_mentions_unit, (reader, writer))):
         return
     budget, seen = Formulas(), set()
     roots = ([_Subschema((), schema.root.contents, schema.root)] for schema in (reader, writer))
     places = [(top, next(roots), next(roots))]
-    for place, *sides in places:  # grows
+    for place, *sides in places:  # the loop appends to this list
         read, written = (_list_alternatives(parts, budget) for parts in sides)
         if (pair := tuple(frozenset(part.address for part in parts) for parts in (read, written))) in seen:
             continue
@@ -59,7 +64,7 @@ def _list_alternatives(parts: list[_Subschema], budget: Formulas) -> list[_Subsc
     """These schemas, and all that describe the same value through references and combinations."""
     found: dict[tuple[str | int, ...], _Subschema] = {}
     todo = list(parts)
-    for address, contents, outer in todo:  # grows
+    for address, contents, outer in todo:  # the loop appends to this list
         budget.spend(10)
         if not isinstance(contents, dict) or address in found:
             continue

@@ -1,6 +1,8 @@
-"""The types of the values that a JSON Schema allows, read from its formula, which has resolved drafts and references.
+"""Derive the types of a JSON Schema's values, for the type check of CEL expressions.
 
-A condition that isn't looked at here, such as ``not`` or ``minimum``, allows everything.
+This reads the schema's formula (`json_formulas`), in which drafts and references are already resolved. Conditions such
+as ``not`` and ``minimum`` are ignored. The types may therefore allow more than the schema does, which is the safe
+direction: the type check rejects an expression only for what the types rule out.
 """
 
 from __future__ import annotations
@@ -78,9 +80,9 @@ def _read_strings(formula: Formula) -> _Allowed:
 
 
 def _find_allowed(formula: Formula, read: Callable[[Formula], _Allowed], known: dict[Formula, _Allowed]) -> _Allowed:
-    """The intersection or union of what ``read`` finds in the simple conditions of a formula."""
+    """Combine what ``read`` returns for the simple conditions: intersect it for ``all``, and unite it for ``any``."""
     if formula not in known:
-        known[formula] = None  # for a reference to itself
+        known[formula] = None  # a recursive reference that leads back here allows everything
         if formula.op in _BOTH or formula.op in _EITHER:
             parts = [_find_allowed(part, read, known) for part in formula.parts]
             limits = [part for part in parts if part is not None]
@@ -94,7 +96,7 @@ def _find_allowed(formula: Formula, read: Callable[[Formula], _Allowed], known: 
 
 
 def _project(formulas: Formulas, formula: Formula, kind: str, name: str | None, known: dict[Any, Formula]) -> Formula:
-    """The conditions on a part of a value of this kind: on its property ``name``, or on each of its items."""
+    """Return the formula for one part of an object or array: for its property ``name``, or for any of its items."""
     if formula not in known:
         known[formula] = formulas.make("all")
         if formula.op in _BOTH or formula.op in _EITHER:
@@ -117,7 +119,7 @@ def _applies_to(formulas: Formulas, formula: Formula, name: str | None) -> bool:
 def _list_fields(formula: Formula) -> tuple[str, ...]:
     """The names that a formula declares or requires for the value itself."""
     todo, seen = [formula], {formula}
-    for one in todo:  # which grows meanwhile
+    for one in todo:  # the loop appends to this list
         if one.op in _BOTH or one.op in _EITHER:
             todo += [part for part in one.parts if part not in seen]
             seen.update(one.parts)

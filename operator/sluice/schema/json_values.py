@@ -1,4 +1,4 @@
-"""Values of JSON in a migration: times get their units from the schema, and results take the form that it asks for."""
+"""Adapt JSON values in a migration: attach the schema's units to times, and convert results to the target's types."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ def add_units(value: Any, place: JsonPlace) -> Any:
 
 
 def prepare_json(value: Any, place: JsonPlace) -> Any:
-    """An expression's result in the types that orjson writes. Raises MisfitError, or TypeError for what JSON lacks."""
+    """Convert an expression's result to types that orjson can write.
+
+    Raises MisfitError if the result doesn't fit the place, and TypeError if JSON has no such type.
+    """
     kind = type(value)
     if kind is str or kind is int:
         return value

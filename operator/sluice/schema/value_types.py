@@ -1,6 +1,7 @@
-"""The types of the values that expressions see, in terms that are the same for all formats of schemas.
+"""The types of the values that CEL expressions receive, described in the same way for all schema formats.
 
-A type may allow more than its schema does, but never less: what it rules out is refused in users' expressions.
+A type may allow more values than its schema does, but never fewer. Otherwise the type check would reject an expression
+that works.
 """
 
 from __future__ import annotations
