@@ -1,4 +1,8 @@
-"""Guesses at what the author of a mistaken expression meant. `schema_check` offers only those that pass its check."""
+"""Guess what the author of a wrong expression meant, such as ``value.id == '17'`` for ``value.id == 17``.
+
+A guess is a `TextEdit`, and doesn't have to be right: `schema_check` checks the edited expression again, and only
+suggests it if it passes.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ _BASE64_SIGNS: Final = re.compile("[=+/]")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _SECONDS_IN_UNITS: Final = (86_400, 1, 1e-3, 1e-6, 1e-9)
 _LIKELY_SECONDS: Final = range(631_152_000, 4_102_444_800)
-"""The years 1990 to 2099. In them, a number since 1970 fits only one unit."""
+"""The years 1990 to 2099 in seconds since 1970. A number falls into this range for at most one of the units."""
 _MOST_FIELDS: Final = 500
 
 
@@ -70,7 +74,7 @@ def quote(text: str) -> str:
 
 
 def find_nearest(word: str, names: Sequence[str]) -> str | None:
-    """The name that differs from a word only in case and separators, has it after a prefix, or looks most like it."""
+    """Return the name that was probably meant: one that differs in case or separators, adds a prefix, or is similar."""
 
     def fold(name: str) -> str:
         return re.sub(r"[\W_]", "", name.casefold())
@@ -83,7 +87,7 @@ def find_nearest(word: str, names: Sequence[str]) -> str | None:
 
 
 def correct_field(key: TypedPart, name: str, maps: Types, *, follows_dot: bool) -> TextEdit | None:
-    """The field that was probably meant: one of a like name, or one of this name a level below, as in an envelope."""
+    """Suggest a field with a similar name, or one with the same name one level down, as in a Debezium envelope."""
     fields = list(dict.fromkeys(field for one in maps for field in one.fields))
     nearest = find_nearest(name, fields)
     if follows_dot and nearest is None:
@@ -175,12 +179,15 @@ def correct_time(call: TypedPart, text: str) -> TextEdit | None:
 
 
 def _convert_bytes(text: str) -> str:
-    """Commands show bytes in Base64. Since many words are valid Base64, only a text with its signs counts as that."""
+    """Return a bytes literal for a string, which may be Base64 that was copied from a command's output.
+
+    Many ordinary words are valid Base64, so the string is only decoded if it contains ``=``, ``+`` or ``/``.
+    """
     return (_BASE64_SIGNS.search(text) and _decode_base64(text)) or f"b{quote(text)}"
 
 
 def describe_base64(constant: object) -> str | None:
-    """The other meaning of a constant that `_convert_bytes` takes for a word."""
+    """Return a hint with the decoded bytes, for a constant that is valid Base64 but that `_convert_bytes` keeps."""
     if isinstance(constant, str) and not _BASE64_SIGNS.search(constant) and (decoded := _decode_base64(constant)):
         return f"if that is Base64, in which commands show bytes, it stands for {decoded}"
     return None

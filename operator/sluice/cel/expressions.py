@@ -1,4 +1,13 @@
-"""Users' expressions about records, in CEL (https://cel.dev)."""
+"""Compile a user's CEL expression into a function that evaluates it for one record.
+
+For example::
+
+    expression = compile_cel("value.amount > 100 && key != null")
+    expression.names                                             # {"value", "key"}
+    expression.evaluate({"value": {"amount": 120}, "key": "a"})  # True
+
+A caller only has to supply the variables in ``names``, so a worker decodes only what the expression uses.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +44,12 @@ VARIABLES: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Expression:
-    """A compiled CEL expression: the variables that it uses, and a function that evaluates it for their values.
+    """A compiled CEL expression.
 
-    The function raises NotEvaluatedError or TooCostlyError. ``mistake`` names a call that fails whenever it is reached.
+    Attributes:
+        names: the variables that the expression uses.
+        evaluate: takes the values of those variables. Raises NotEvaluatedError or TooCostlyError.
+        mistake: describes the first call that can only fail, such as a call of an unknown function.
     """
 
     names: frozenset[str]
@@ -46,15 +58,19 @@ class Expression:
 
 
 def compile_cel(text: str) -> Expression:
-    """Compile a CEL expression that selects records. Raises as `compile_cel_value`, but not for a ``mistake``."""
+    """Compile a CEL expression that selects records, and whose result has to be true or false.
+
+    Raises ValueError like `compile_cel_value`, except for a ``mistake``. The caller decides about that, because a
+    ReplayJob that an earlier release accepted has to keep running.
+    """
     return _compile(text, _check_result)
 
 
 def compile_cel_value(text: str) -> Expression:
-    """Compile a CEL expression about a record, with a result of any type.
+    """Compile the CEL expression of a migration, whose result can have any type.
 
     Raises:
-        ValueError: the text isn't valid CEL, or uses an unknown variable or function; the message says where.
+        ValueError: the text isn't valid CEL, or uses an unknown variable or function. The message has the position.
     """
     expression = _compile(text, export_result)
     if expression.mistake:

@@ -1,4 +1,13 @@
-"""The effects of a migration's expression, found from its syntax and both schemas before any record is read."""
+"""Predict what a migration's expression does to the fields, from its syntax and the two schemas.
+
+The plan of a replay lists the result, so that a user sees lost data before any record is written. For example, with
+``{'id': value.id, 'price': value.cents / 100}``, it lists every other field of the source as dropped, every other field
+of the target as set to its default, and warns of the division if ``price`` can hold a fraction.
+
+`_Tracer.trace` evaluates the expression with placeholders instead of data: a `_Source` for a part of the record, a
+`_Built` for a map or list that the expression creates, and a `_Number` for a calculation. Along the way it records
+which paths of the source are read. `_Tracer.write` then compares the result with the target's types.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +25,7 @@ _ITEM: Final = "[]"
 """The step to any item of a list, or to any value of a map."""
 _PASSING_ON: Final = ("dyn", "or", "orValue", "value", "optional.of", "optional.ofNonZeroValue")
 _BLIND: Final = ("has", "size", "type", "hasValue")
-"""Functions that see nothing of their argument's contents."""
+"""Functions that don't read the content of their argument. A field that is only passed to them counts as dropped."""
 _MOST_STEPS: Final = 20_000
 _Path = tuple[str, ...]
 
@@ -44,7 +53,7 @@ class _Number:
     is_whole: bool
     division: str | None = None
     is_text: bool = False
-    """It went through ``string()``. Such a text is valid as a decimal, so only the plan can warn of the division."""
+    """The number was passed to ``string()``. A decimal field accepts that string, so only the plan can warn."""
 
 
 _Value = _Source | _Built | _Number
@@ -65,7 +74,7 @@ def describe_migration(cel: str, source: Types, target: Types, *, to_json: bool)
 
 
 class _Tracer:
-    """Evaluates an expression for all records at once: each part of it has a list of the values that it may have."""
+    """Evaluates an expression for all records at the same time: each part yields a list of its possible values."""
 
     def __init__(self, text: str, to_json: bool) -> None:
         self._text, self._to_json, self._steps = text, to_json, 0
@@ -78,7 +87,7 @@ class _Tracer:
     def _count(self, steps: int = 1) -> None:
         self._steps += steps
         if self._steps > _MOST_STEPS:
-            raise RecursionError
+            raise RecursionError  # `describe_migration` reports this as too complex, like deep nesting
 
     def _warn(self, path: _Path | None, reason: str) -> None:
         self.differences.append(SchemaDifference(ChangeVerdict.UNKNOWN, "" if path is None else _name(path), reason))
@@ -86,9 +95,9 @@ class _Tracer:
     def trace(self, node: Syntax, scope: _Scope) -> list[_Value]:
         """The values of a part of the expression. Those of no interest, such as texts, are left out."""
         if node.kind == "constant":
-            return [_Number(isinstance(node.value, int))] * isinstance(node.value, int | float)
+            return [_Number(isinstance(node.value, int))] if isinstance(node.value, int | float) else []
         if node.kind == "variable":
-            return scope.get(node.name, [_Number(True)] * (node.name in ("offset", "partition")))
+            return scope.get(node.name, [_Number(True)] if node.name in ("offset", "partition") else [])
         if node.kind == "macro":
             return self._trace_macro(node, scope)
         parts = [self.trace(part, scope) for part in node.parts]
@@ -177,7 +186,10 @@ class _Tracer:
             yield from self.list_unread((*path, step), _find_part(types, step))
 
     def write(self, values: Sequence[_Value], target: Types, path: _Path, outer: frozenset[object]) -> None:
-        """Compare values with the target's types at ``path``. ``outer``: the pairs of records around it."""
+        """Compare values with the target's types at ``path``.
+
+        ``outer`` identifies the pairs of source and target records around the path, to stop at a recursive schema.
+        """
         for value in values:
             self._count()
             if isinstance(value, _Number):
@@ -224,7 +236,7 @@ class _Tracer:
             if name not in parts and name in chosen.without_default:
                 self._warn((*path, name), "the expression doesn't set it, and it has no default")
             elif name not in parts:
-                self.defaulted.append(_name((*path, name)) + " (it stays unset)" * self._to_json)
+                self.defaulted.append(_name((*path, name)) + (" (it stays unset)" if self._to_json else ""))
         for step, values in parts.items():
             types = _find_part((chosen,), step)
             if not types:

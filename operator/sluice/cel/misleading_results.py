@@ -1,4 +1,8 @@
-"""Parts of an expression that have the right types, but give other results than people expect for ordinary values."""
+"""Find parts of an expression that have the right types, but probably don't do what their author expects.
+
+For example, ``int(value.price * 100)`` is 1998 for a price of 19.99, because doubles aren't exact. Such a part can be
+intended, so it only leads to a warning.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ Doubt = tuple[str, TextEdit | None]
 
 
 def find_doubts(node: Syntax, part_of: PartOf, *, is_migration: bool) -> Iterator[Doubt]:
-    """The reasons why this part itself, apart from those within it, may mislead."""
+    """Yield the reasons why this node may mislead. The caller visits the nodes below it."""
     if node.kind == "call" and node.name in ("int", "uint") and len(node.parts) == 1:
         (number,) = node.parts
         if number[:2] == ("operator", "*") and not _list_operand_kinds(number, part_of).isdisjoint({float, object}):
@@ -69,7 +73,7 @@ def _is_time_as_text(node: Syntax) -> bool:
 
 
 def _add_half(number: str) -> str:
-    """The number that ``int()`` turns into the nearest whole one. CEL has no function that rounds."""
+    """Return an expression that ``int()`` turns into the nearest integer. CEL has no function for rounding."""
     return f"{number} + ({number} < 0.0 ? -0.5 : 0.5)"
 
 

@@ -1,4 +1,26 @@
-"""CEL's operators and functions on Python's values. Each pays for its work from the record's steps."""
+"""CEL's operators and functions, and the limit on the work for one record.
+
+**Values** are plain Python values (see `TYPE_NAMES`), so a decoded record needs no conversion. There are three
+additions. `UInt`, `CelOptional` and `CelType` are CEL types that Python doesn't have. *Tagged* values
+(`schema.tagged_values`) are ints or strings that also carry an enum's name or a time's unit. An `ExactValue` is a
+number or time in a migration that Python's types would round.
+
+The code compares ``type(value)`` instead of calling ``isinstance``. In Python a bool is an int and ``True == 1``, but
+not in CEL, and tagged values are subclasses that need their own treatment.
+
+**Steps** limit the time and memory that a user's expression can take. An evaluation starts with `MOST_STEPS`, and each
+operation whose work grows with its operands subtracts from that with `spend`. It does so before the work, so that an
+expression can't first allocate a huge string. Unlike a timeout, this gives the same result on every machine.
+
+To add a function, for example ``reverse`` for strings:
+
+1. Add its overloads to `FUNCTIONS`, by the types of the arguments: ``"reverse": {(str,): lambda a: a[::-1]}``. To
+   reject a value, raise ValueError. The caller replaces the message, so that no content of a record is revealed.
+2. Add it to `COSTS` if it does more work than copying its first argument.
+3. Add the type of its result to ``_RESULTS`` in `type_rules`. The type check reads the overloads from `FUNCTIONS`.
+4. See `plan.replay.expression_rules`. A new function, like any changed result, changes what an existing expression
+   selects, and a running replay must not switch rules halfway.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +44,12 @@ from sluice.schema.time_units import TimeCount
 
 MOST_STEPS: Final = 5_000_000
 COLLECTION_STEPS: Final = 24
-"""The steps for making a list or map, which takes up to 240 bytes even if it is small."""
+"""The cost of creating a list or map. Even a small one takes up to 240 bytes."""
 STEPS_LEFT: Final = "steps left"
 MISMATCHES: Final = "type mismatches"
-"""A caller may pass an empty list under this name, and finds the evaluation's first `TypeMismatch` in it."""
+"""If a caller puts an empty list into the scope under this key, the first `TypeMismatch` is appended to it."""
 Scope = dict[str, Any]
-"""The variables of one evaluation, and its state under names that no variable can have."""
+"""The variables of one evaluation, and its state. The keys of the state contain a space, unlike any variable."""
 
 
 class NotEvaluatedError(Exception):
@@ -37,29 +59,29 @@ class NotEvaluatedError(Exception):
 
 
 class MissingFieldError(NotEvaluatedError):
-    """A map lacks a key, or a list an element."""
+    """A map doesn't have the key, or a list doesn't have the index."""
 
     problem = ExpressionProblem.MISSING_FIELD
 
 
 class WrongTypeError(NotEvaluatedError):
-    """An operation got a value of a type that it can't take."""
+    """An operation doesn't accept the type of a value."""
 
     problem = ExpressionProblem.WRONG_TYPE
 
 
 class NullUsedError(NotEvaluatedError):
-    """An operation got a null that it can't take."""
+    """An operation doesn't accept null. This is a class of its own so that ``has`` can guard against it."""
 
     problem = ExpressionProblem.NULL_VALUE
 
 
 class TooCostlyError(Exception):
-    """An evaluation exceeds `MOST_STEPS`. No operator hides this error."""
+    """An evaluation exceeds `MOST_STEPS`. This isn't a NotEvaluatedError, so that ``||`` and ``&&`` can't ignore it."""
 
 
 class UInt(int):
-    """An unsigned number. So is any ``int`` from 2**63 on."""
+    """CEL's ``uint``. A plain ``int`` of 2**63 or more also counts as one."""
 
 
 class CelOptional(NamedTuple):
@@ -76,7 +98,7 @@ class CelType(NamedTuple):
 
 
 class TypeMismatch(NamedTuple):
-    """A comparison of values that can't be equal because of their types. It holds nothing of the record's content."""
+    """A comparison whose operands have types that are never equal. It includes no content of the record."""
 
     comparison: str
     left: str
@@ -117,7 +139,7 @@ _compile_pattern: Final = lru_cache(8)(compile_regex)
 
 
 def spend(scope: Scope, steps: int) -> None:
-    """Pay for work, or raise TooCostlyError."""
+    """Subtract steps from the evaluation's budget. Raises TooCostlyError if the budget is used up."""
     scope[STEPS_LEFT] -= steps
     if scope[STEPS_LEFT] < 0:
         raise TooCostlyError(f"it takes more than {MOST_STEPS:,} steps")
@@ -129,16 +151,16 @@ def name_type(value: Any) -> str:
 
 
 def refuse_types(name: str, *values: Any) -> NotEvaluatedError:
-    """The error of an operation that doesn't exist for the types of its values."""
+    """Return the error for an operation that doesn't accept the types of these values."""
     types = " and ".join(name_type(value).removesuffix("_type") for value in values)
     advice = f"; {ROUNDING_ADVICE}" if ExactValue in map(type, values) else ""
     return (NullUsedError if None in values else WrongTypeError)(f"{name} can't be applied to {types}{advice}")
 
 
 def are_equal(scope: Scope, a: Any, b: Any, text: str = "") -> bool:
-    """CEL's ``==``: numbers are compared by value, enums by name or number, and values of other different types differ.
+    """CEL's ``==``. Numbers are compared by value, and enums by name or number. Other different types are unequal.
 
-    ``text``: the comparison as it is written, if a `TypeMismatch` is to be noted.
+    ``text`` is the comparison as the user wrote it. If it is empty, no `TypeMismatch` is recorded.
     """
     kind = type(a)
     if kind is not type(b):
@@ -171,7 +193,7 @@ def _are_equal_across_types(scope: Scope, a: Any, b: Any, text: str) -> bool:
 
 
 def _is_number(kind: type) -> bool:
-    """Whether values of this type can equal a number. Each tagged type can: an Avro enum by its position."""
+    """Return whether values of this type can equal a number. All tagged types can; an Avro enum uses its position."""
     return kind in _NUMBERS or kind in PLAIN_TYPES
 
 
@@ -193,6 +215,7 @@ def is_in(scope: Scope, item: Any, among: Any, text: str = "") -> bool:
         found = item in among if type(item) is str else find_key(scope, item, among) is not None
     else:
         raise refuse_types("in", item, among)
+    # The rest only records a mismatch. The first item's type is a cheap test that usually rules one out.
     if not found and text and among and item is not None and type(next(iter(among))) is not type(item):
         samples = among if type(among) is list else islice(among, 1)  # the keys of a record's map have one type
         kinds = [kind for kind in dict.fromkeys(map(type, samples)) if kind is not NoneType]
@@ -202,7 +225,9 @@ def is_in(scope: Scope, item: Any, among: Any, text: str = "") -> bool:
 
 
 def _has_item(scope: Scope, item: Any, among: list[Any]) -> bool:
-    # Python takes true for 1, and knows an enum only as its plain type; otherwise its quicker search is right.
+    # Python's own `in` is faster, but can only be used where it agrees with CEL. It treats 0 and 1 as equal to false
+    # and true, and compares large integers with doubles differently. It doesn't match an enum by both its name and its
+    # number, so a list with enums is searched again. Long strings have to be charged by their length.
     if (type(item) is str and len(item) < 256) or (type(item) is int and 1 < item < 2**53):
         spend(scope, len(among) // 4)
         if item in among:
@@ -217,14 +242,14 @@ def find_key(scope: Scope, item: Any, among: dict[Any, Any]) -> Any:
     """The key of a map that equals ``item``, or None."""
     if type(item) in _ENUMS:
         return next((name for name in item.names if name in among), None) or find_key(scope, item.number, among)
-    if item not in (0, 1):  # Python takes true for 1
+    if item not in (0, 1):  # in a dict, 0 and 1 would also find the keys false and true
         return item if item in among else None
     spend(scope, 2 * len(among))
     return next((key for key in among if are_equal(scope, item, key)), None)
 
 
 def make_search(constants: Any) -> Callable[..., bool]:
-    """`is_in` for a constant. A list of only strings or only whole numbers is searched as a set."""
+    """Return the function for ``in``. It uses a set for a constant list of only strings or only integers."""
     kinds = set(map(type, constants)) if type(constants) is list else set()
     if kinds not in ({str}, {int}):
         return is_in
@@ -237,7 +262,10 @@ def _has_tag(a: Any, b: Any) -> bool:
 
 
 def _rank(value: Any, other: Any) -> Any:
-    """The plain value by which ``value`` is ordered against ``other``. With a string, an Avro enum is text."""
+    """Return the plain value by which ``value`` is ordered against ``other``.
+
+    An enum is ordered by its number, except that an Avro enum and a string are ordered alphabetically.
+    """
     if type(value) is AvroEnum and type(other) in _NUMBERS:
         return value.number
     if type(value) is str and type(other) is ProtobufEnum:
@@ -288,6 +316,7 @@ def _make_arithmetic(sign: str, whole: Callable[..., Any], real: Callable[..., A
 
 
 def _divide_whole(a: int, b: int) -> int:
+    """Divide as CEL does, rounding towards zero. Python's ``//`` rounds down."""
     return abs(a) // abs(b) * (1 if (a < 0) == (b < 0) else -1)
 
 
@@ -305,16 +334,18 @@ OPERATORS: Final[dict[str, Callable[..., Any]]] = {
     "/": _make_arithmetic("/", _divide_whole, lambda a, b: a / b if b else a * math.copysign(math.inf, b)),
     "%": _make_arithmetic("%", lambda a, b: a - b * _divide_whole(a, b), None),
 }
-"""Each takes the scope, two values, and optionally the operation as it is written."""
+"""The binary operators. Each takes the scope, two values, and optionally the operation's text for a `TypeMismatch`."""
 
 
 def _require(condition: object, result: Any) -> Any:
+    """Return ``result``, or raise ValueError if the condition is false. This lets a lambda reject its arguments."""
     if not condition:
         raise ValueError
     return result
 
 
 def _parse_number(text: str, kind: type) -> Any:
+    """Parse a number, but reject what only Python accepts: non-ASCII digits, underscores and surrounding spaces."""
     return kind(_require(text.isascii() and "_" not in text and text == text.strip(), text))
 
 
@@ -333,7 +364,7 @@ def _parse_time(text: str, exactly: bool = False) -> datetime:
 
 
 def _split(text: str, by: str, limit: int = -1) -> list[str]:
-    """At most ``limit`` parts, of which the last is the rest; all of them if it is negative."""
+    """Split into at most ``limit`` parts, of which the last contains the rest. A negative limit means no limit."""
     if by:
         return text.split(by, limit - 1 if limit > 0 else -1) if limit else []
     return list(text) if limit < 0 or limit >= len(text) else [*text[: limit - 1], text[limit - 1 :]][:limit]
@@ -375,6 +406,7 @@ _Overloads = dict[tuple[type, ...], Callable[..., Any]]
 
 
 def _overload(function: Callable[..., Any], *kinds: type) -> _Overloads:
+    """Return the overloads of a function with one argument: for these types, or for all types if none is given."""
     return {(kind,): function for kind in kinds or TYPE_NAMES}
 
 
@@ -427,6 +459,8 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
     "hasValue": {(CelOptional,): lambda a: a.present},
     "value": {(CelOptional,): lambda a: _require(*a)},
 }
+"""For each function, its implementations by the exact types of the arguments. In ``a.f(b)``, ``a`` is the first."""
+# These explicit conversions are how a migration agrees to round an exact value.
 for _name, _kind in {"double": float, "timestamp": datetime, "duration": timedelta}.items():
     FUNCTIONS[_name][ExactValue,] = lambda a, kind=_kind: _require(type(a.near) is kind, a.near)
 FUNCTIONS["string"][ExactValue,] = lambda a: a.text
@@ -438,7 +472,7 @@ EXACT_FUNCTIONS: Final[dict[str, _Overloads]] = {
     "timestamp": FUNCTIONS["timestamp"] | {(str,): lambda a: _parse_time(a, exactly=True)},
     "duration": FUNCTIONS["duration"] | {(str,): lambda a: _parse_duration(a, exactly=True)},
 }
-"""Replacements for migrations, which fail where a selection replaces bytes that aren't UTF-8, or drops nanoseconds."""
+"""The versions for migrations. They fail where a selection would replace invalid UTF-8 or drop nanoseconds."""
 for _name, _part in _TIME_PARTS.items():
     FUNCTIONS[_name] = {(datetime,): _part, (datetime, str): lambda a, zone, part=_part: part(_move_to_zone(a, zone))}
 for _name, _unit in {"getHours": "h", "getMinutes": "m", "getSeconds": "s", "getMilliseconds": "ms"}.items():
@@ -456,11 +490,15 @@ COSTS: Final[dict[str, Callable[..., int]]] = {
     "split": lambda a, by, *_: len(a) // 4 + 4 * a.count(by),
     "join": lambda a, by="": len(a) + (sum(map(len, a)) + len(a) * len(by)) // 4,
 }
-"""The steps of a call, which are paid before it. Other functions pay for copying their text."""
+"""The cost of a call in steps, computed from its arguments. For other functions, see `parser._count_copy_steps`."""
 
 
 def export_result(scope: Scope, value: Any) -> Any:
-    """A result in the plain types that encoders take. A part that it holds many times is paid for each time."""
+    """Convert a migration's result to the plain types that encoders accept.
+
+    A list can contain the same large value many times at little cost, but encoding writes every copy. So every copy is
+    charged here.
+    """
     kind = type(value)
     spend(scope, COLLECTION_STEPS if kind in (dict, list) else 4 + (len(value) // 4 if kind in (str, bytes) else 0))
     if kind is dict:

@@ -1,6 +1,15 @@
-"""Checks an expression against the schemas of the values that it will read, and words what it finds.
+"""Check an expression against the schemas of the values that it will read, and build the message for the user.
 
-A part whose result the schema fixes is refused. A part that is only likely to be a mistake gets a warning.
+`type_check` finds the mistakes for one set of types. This module turns its findings into a verdict:
+
+1. A part that has the same result for every record causes a rejection. A likely mistake only causes a warning.
+2. A rejection is reduced to a warning if the part makes sense for another version of the schema, and the expression can
+   still work (`_allow_for_other_versions`).
+3. The suggested corrections are applied, and the result is checked again. The message includes "Did you mean" only if
+   the corrected expression passes (`correct_expression`).
+
+For example, ``value.status != 'SHIPED'`` is rejected because the enum has no such name, so that the comparison is never
+false. The message suggests ``value.status != 'SHIPPED'``.
 """
 
 from __future__ import annotations
@@ -21,7 +30,7 @@ from sluice.schema.versions import VersionFinder
 
 _MOST_FINDINGS: Final = 3
 _MOST_ROUNDS: Final = 4
-"""A corrected field may reveal a mistake in its comparison, or in the next step of its path."""
+"""How often corrections are applied. Correcting a field can reveal a mistake in its comparison or its path."""
 _LONGEST_SHOWN: Final = 300
 _ID_KINDS: Final = {str, bytes, int, float, object}
 _UNVALIDATED: Final = "To find records that break the schema, put dyn() around the value, as in dyn(value).id"
@@ -35,14 +44,15 @@ class ExpressionVerdict(NamedTuple):
 
 
 def is_plain_json(schema: Schema) -> bool:
-    """Whether expressions read a topic's values as any JSON, because records name no version of its JSON Schema."""
+    """Return whether a topic's values are read as plain JSON, because its records don't identify a schema version."""
     return schema.format == SchemaFormat.JSON_SCHEMA and not VersionFinder(schema).listed
 
 
 class ValueSchemas:
-    """The versions in whose shape an expression sees values, and the other versions of the same topics.
+    """The schema versions that an expression is checked against.
 
-    A version that is None stands for JSON without a schema. Versions are compiled only when they are needed.
+    ``seen`` are the versions in which the expression receives values; None stands for JSON without a schema. ``others``
+    are the remaining versions of the same topics. A version is compiled only when it is needed.
     """
 
     def __init__(
@@ -50,13 +60,14 @@ class ValueSchemas:
     ) -> None:
         self._seen, self._others = dict.fromkeys(seen), dict.fromkeys(others)
         self.is_unvalidated = is_unvalidated
-        """Whether values are read as any JSON, so that some may break the schema."""
+        """Whether values are read as plain JSON without validation, so that some may violate the schema."""
 
     @classmethod
     def of_current(cls, schemas: Sequence[Schema | None], *, is_for_ids: bool = False) -> ValueSchemas:
-        """For a selection, or for ids, which see each topic's values in the shape of its current version.
+        """Return the versions for a selection or an id field, for which values are converted to the current version.
 
-        But JSON is read as it is, in the shape of any version, for ids and wherever records name no version.
+        JSON is the exception. It isn't converted for an id field, or if records don't identify their version, so the
+        expression can then receive values of any version.
         """
         known = [schema for schema in schemas if schema]
         plain = [one for one in known if is_plain_json(one) or (is_for_ids and one.format == SchemaFormat.JSON_SCHEMA)]
@@ -84,7 +95,7 @@ _Find = Callable[[str, Types], list[TypeFinding]]
 
 
 def check_selection(text: str, schemas: ValueSchemas) -> ExpressionVerdict:
-    """Check an expression that selects records. One with invalid syntax has no findings: compiling it says why."""
+    """Check an expression that selects records. Invalid syntax isn't reported here, but by compiling it."""
     return _judge(text, schemas, _find_in_selection, is_migration=False)
 
 
@@ -124,7 +135,7 @@ def _judge(text: str, schemas: ValueSchemas, find: _Find, *, is_migration: bool)
         findings = _allow_for_other_versions(text, findings, schemas, find, is_migration=is_migration)
     if refused := [one for one in findings if one.result is not None]:
         refusal = _word(text, refused, schemas, find)
-        # Without the schema, the same finding would be about a variable of the record, whose type is certain.
+        # Suggest dyn() only if it would help. A finding that remains without the schema is about another variable.
         if schemas.is_unvalidated and len(find(text, ANY)) < len(findings):
             refusal += f". {_UNVALIDATED}"
         return ExpressionVerdict(refusal=refusal)
@@ -134,16 +145,16 @@ def _judge(text: str, schemas: ValueSchemas, find: _Find, *, is_migration: bool)
 def _allow_for_other_versions(
     text: str, findings: list[TypeFinding], schemas: ValueSchemas, find: _Find, *, is_migration: bool
 ) -> list[TypeFinding]:
-    """Only warn of what would be right for another version, unless it makes the whole expression useless.
+    """Turn a finding into a warning if the part is right for another version, unless the finding is decisive.
 
-    One migration may be written for several versions, with a branch for each. A selection never sees another version's
-    shape, so only a field that it looks for in vain is tolerated.
+    A migration may be written for several versions, with a branch for each, so this applies to all its findings. A
+    selection always receives values in the current version, so it only applies to fields that don't exist there.
     """
     elsewhere: set[tuple[int, int]] = set()
     places = {(one.syntax.begin, one.syntax.end) for one in findings if is_migration or one.is_about_field}
     for types in schemas.other_types if places else ():
         there = [one.syntax for one in find(text, types) if one.result is not None]
-        # A mistake within a part hides those of the part itself.
+        # A mistake inside a part makes the part's type unknown, so the part isn't proved right for that version.
         elsewhere |= {at for at in places if not any(at[0] <= one.begin and one.end <= at[1] for one in there)}
     shape = "the version that wrote it" if is_migration else "the current version"
     note = f" (this fits another version of the schema, but a value has the shape of {shape})"
@@ -170,9 +181,10 @@ def _word(text: str, findings: Sequence[TypeFinding], schemas: ValueSchemas, fin
 def correct_expression(
     text: str, findings: Sequence[TypeFinding], find: Callable[[str], list[TypeFinding]]
 ) -> str | None:
-    """The expression with the findings' edits, if nothing is refused then, and the edits bring no new warning."""
+    """Apply the findings' edits. Return None if the result would still be rejected, or would get a new warning."""
     known = {one.message for one in find(text) if one.result is None} - {one.message for one in findings}
     for _ in range(_MOST_ROUNDS):
+        # Edit from right to left, so that the positions of the remaining edits stay valid.
         edits, limit = sorted({one.edit for one in findings if one.edit}, reverse=True), len(text)
         for edit in edits:
             if edit.end <= limit:  # an edit that overlaps another is made in the next round

@@ -9,7 +9,7 @@ SyntaxKind = Literal["constant", "variable", "lookup", "call", "operator", "macr
 
 
 class Syntax(NamedTuple):
-    """A part of an expression, which stands from ``begin`` to ``end`` in its text, without parentheses around it.
+    """A node of the syntax tree. Its text is ``expression[begin:end]``, which excludes any parentheses around it.
 
     ========  ============================  ===========================================  ===================
     kind      name                          parts                                        value
@@ -33,7 +33,7 @@ class Syntax(NamedTuple):
     value: Any = None
 
     def walk(self) -> Iterator[Syntax]:
-        """This part, and all parts within it."""
+        """Yield this node and all nodes below it."""
         todo = [self]
         while todo:
             yield (part := todo.pop())

@@ -1,6 +1,13 @@
-"""In a migration, a division of whole numbers that drops a remainder marks its result, which can't become a fraction.
+"""Keep a migration from silently losing the remainder of an integer division.
 
-Arithmetic passes the mark on. ``int()`` removes it, as does every function that isn't listed here.
+In CEL, ``1999 / 100`` is 19. A user who writes ``value.cents / 100`` into a decimal field almost certainly expects
+19.99, and the migration would write wrong prices. But the same division is correct for an integer field, so it can't be
+rejected in general.
+
+So in a migration, a division that drops a remainder returns a `TruncatedQuotient`, which is an int with a mark. The
+encoders reject a marked value for a field that can hold a fraction. Arithmetic passes the mark on, and fails if the
+result would be a double. ``int()`` removes the mark, as does every function that isn't listed here, so
+``int(value.cents / 100)`` is how a user confirms the rounding.
 """
 
 from __future__ import annotations

@@ -1,7 +1,22 @@
-"""Finds the parts of an expression whose result the types of its variables decide, whatever the record.
+"""Find the parts of an expression that have the same result for every record, because of their types.
 
-Each part gets the types that its value may have, from the leaves up. Where they are unknown, nothing is reported. A
-mistaken part counts as unknown too, so that one mistake is reported once.
+CEL is dynamically typed. If ``id`` is a string, ``value.id == 17`` is valid but always false, and a replay with that
+selection would succeed without copying anything. This check finds such mistakes from the schema alone.
+
+The checker walks the syntax tree, and passes information in both directions:
+
+- Upwards go the *types* that each part can have (`schema.value_types`). `type_rules` decides which types an operation
+  accepts. If it accepts none of them, the checker records a `TypeFinding`.
+- Downwards goes the *need* (`_Need`), which says whether the whole expression depends on this part. In
+  ``value.id == 17 && a``, the comparison has to be true, so the finding is *decisive*: no record can be selected. In
+  ``value.id == 17 || a``, it isn't decisive.
+
+A finding with a `FixedResult` is certain, and usually makes `schema_check` reject the expression. So the checker must
+never report one for a part that could work. If a type is unknown (``ANY``), nothing is reported, which is how ``dyn()``
+turns the check off. A lookup or calculation that was reported gets the unknown type too, so that one mistake doesn't
+cause further findings. A finding without a fixed result is a *doubt*, and only leads to a warning.
+
+``tests/unit/cel/test_type_check_drawn.py`` checks the findings against the evaluator, with random schemas.
 """
 
 from __future__ import annotations
@@ -22,32 +37,39 @@ from sluice.schema.value_types import ANY, BOOL, INT, NULL, Types, ValueType, is
 
 _ORDERS: Final = ("<", "<=", ">", ">=")
 _TIME_AS_NUMBER: Final = ". For a timestamp's seconds since 1970 write int(…), and for its milliseconds int(…) * 1000"
-"""Advice in place of a correction, which would have to guess the number's unit."""
+"""Advice that is given instead of a correction, because a correction would have to guess the number's unit."""
 
 
 class FixedResult(Enum):
-    """All that a part of an expression can result in, apart from an error. The values are words for messages."""
+    """The result that a part has for every record for which it doesn't fail. The values are used in messages."""
 
     FALSE = "is never true"
     TRUE = "is never false"
     ERROR = "fails for every record"
     ABSENT = "never has a value"
     UNMATCHED = "never matches"
-    """Of an item in the list after ``in``."""
+    """For an item of the list after ``in``."""
 
 
 class _Need(Enum):
-    """The result that a part needs, if the whole expression is to select a record or to migrate it."""
+    """The result that a part must have for the whole expression to select or migrate a record."""
 
     TRUE = 1
+    """The part has to be true."""
     VALUE = 2
+    """The part can have any value, but must not fail."""
     NOTHING = 3
+    """The expression can succeed without the part, as with one operand of ``||``."""
 
 
 class TypeFinding(NamedTuple):
-    """A part of an expression that has a fixed ``result``; without one, a part that is only likely to be a mistake.
+    """A mistake, or a likely mistake, in one part of an expression.
 
-    ``is_decisive``: it keeps the whole expression from selecting, or migrating, any record.
+    Attributes:
+        result: the part's result for every record. None if the part is only likely to be a mistake.
+        edit: a suggested correction.
+        is_decisive: because of this part, the expression can't select or migrate any record.
+        is_about_field: the part refers to a field that doesn't exist.
     """
 
     syntax: Syntax
@@ -59,7 +81,7 @@ class TypeFinding(NamedTuple):
 
 
 def find_type_mistakes(text: str, tree: Syntax, value: Types, *, is_migration: bool) -> list[TypeFinding]:
-    """The findings about an expression, in which ``value`` has these types."""
+    """Return the findings for an expression, given the types of its variable ``value``."""
     checker = _TypeChecker(text, tree, is_migration=is_migration)
     scope = {**rules.make_variable_types(is_migration=is_migration), "value": value}
     if is_migration:
@@ -85,7 +107,8 @@ class _TypeChecker:
         self._text = text
         self._visited: dict[int, TypedPart] = {}
         self._uses = Counter(self._get_text(one) for one in tree.walk() if one.kind in ("lookup", "variable"))
-        # Whoever asks for a part's type expects several, and may have a branch for each.
+        # An expression that calls type(x) expects x to have several types, and may have a branch for each. The checker
+        # doesn't follow branches, so it treats the type of x as unknown everywhere.
         calls = (one for one in tree.walk() if one.kind == "call" and one.name == "type")
         self._probed = {self._get_text(part) for call in calls for part in call.parts}
 
@@ -95,8 +118,8 @@ class _TypeChecker:
     def _report(
         self, node: Syntax, need: _Need, result: FixedResult, why: str, edit: TextEdit | None = None, **more: bool
     ) -> None:
-        is_decisive = need is not _Need.NOTHING if result is FixedResult.ERROR else False
-        is_decisive |= need is _Need.TRUE and result is FixedResult.FALSE
+        fails_when_needed = result is FixedResult.ERROR and need is not _Need.NOTHING
+        is_decisive = fails_when_needed or (result is FixedResult.FALSE and need is _Need.TRUE)
         message = f"{self._get_text(node)} {result.value}, because {why}"
         self.findings.append(TypeFinding(node, result, message, edit, is_decisive, **more))
 
@@ -150,7 +173,7 @@ class _TypeChecker:
     def _look_up(
         self, node: Syntax, need: _Need, result: FixedResult, parent: TypedPart, key: TypedPart, *, follows_dot: bool
     ) -> Types:
-        """The types of what ``parent`` has under ``key``. If it has nothing there, ``node`` has this ``result``."""
+        """Return the types of ``parent[key]``. If the key can't exist, report that ``node`` has this ``result``."""
         within = parent.types
         if parent.kinds == {CelOptional}:
             within = unite(one.find_part(None) for one in within)
@@ -161,6 +184,8 @@ class _TypeChecker:
         fitting = tuple(one for one in containers if rules.may_be_equal(key.types, _get_key_types(one)))
         found = unite(one.find_part(name if one.kind is dict else None) for one in fitting)
         fields = list(dict.fromkeys(field for one in fitting for field in one.fields))
+        # The schema either rules the name out, or (as JSON Schema often does) allows it without declaring it. A map
+        # without any declared fields is meant to have arbitrary keys, and gets no warning.
         if name is not None and fitting and name not in fields and (not found or (fields and is_unknown(found))):
             edit = corrections.correct_field(key, name, fitting, follows_dot=follows_dot)
             if found:
@@ -206,7 +231,7 @@ class _TypeChecker:
             self._report(call.syntax, need, FixedResult.ERROR, why, corrections.correct_time(call, str(text)))
 
     def _visit_has(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
-        """``node`` is a call of ``has``, or its negation."""
+        """Check ``has(…)`` or ``!has(…)``. If the schema always sets the field, the user probably meant ``!= null``."""
         is_negated = node.name == "!"
         call = node.parts[0] if is_negated else node
         field = call.parts[0]
@@ -225,7 +250,11 @@ class _TypeChecker:
     def _judge_presence_test(
         self, node: Syntax, need: _Need, result: FixedResult, field: str, why: str, edit: TextEdit | None
     ) -> None:
-        """A needless test for a missing field or null does no harm where it only guards another use of the field."""
+        """Report a test for a missing or null field that always has the same result.
+
+        If the expression uses the field a second time, the test is probably a harmless guard, as in
+        ``has(value.a) && value.a > 1``. It is then reported only if it keeps every record from being selected.
+        """
         if result is FixedResult.FALSE and need is _Need.TRUE:
             self._report(node, need, result, why, edit)
         elif self._uses[field] < 2:
@@ -248,7 +277,7 @@ class _TypeChecker:
         if sign == "?:":
             self.visit_condition(node.parts[0], scope, _Need.NOTHING if need is _Need.NOTHING else _Need.VALUE)
             return unite([self.visit(branch, scope, _Need.NOTHING).types for branch in node.parts[1:]])
-        if sign in ("&&", "||"):  # one operand that decides hides the errors of the others
+        if sign in ("&&", "||"):  # another operand can decide the result, even if this one fails
             for operand in node.parts:
                 self.visit_condition(operand, scope, need if (sign, need) == ("&&", _Need.TRUE) else _Need.NOTHING)
             return BOOL
@@ -267,14 +296,14 @@ class _TypeChecker:
         return BOOL
 
     def _check_equality(self, node: Syntax, need: _Need, left: TypedPart, right: TypedPart) -> None:
-        # Two constants, as in 1 == 2, switch a part off on purpose.
+        # A comparison of two constants, such as 1 == 2, is a deliberate way to disable a part.
         if rules.may_be_equal(left.types, right.types) or left.syntax.kind == right.syntax.kind == "constant":
             return
         result, whole = FixedResult.FALSE if node.name == "==" else FixedResult.TRUE, self._make_part(node)
         if NULL in (left.types, right.types):
             field = right if left.types == NULL else left
             why = f"{_describe_operands(field)}, and never null"
-            test = whole.replace(f"{'!' * (node.name == '==')}has({field.text})")
+            test = whole.replace(f"!has({field.text})" if node.name == "==" else f"has({field.text})")
             edit = test if field.syntax[:2] == ("lookup", ".") else None
             self._judge_presence_test(node, need, result, field.text, why, edit)
         else:
@@ -320,7 +349,7 @@ def _get_key_types(container: ValueType) -> Types:
 
 
 def _find_members(types: Types) -> Types:
-    """The types of the items of lists and the keys of maps, which macros and ``in`` go through."""
+    """Return the types that a macro or ``in`` iterates over: the items of a list, and the keys of a map."""
     members = (
         one.find_part(None) if one.kind in (list, object) else _get_key_types(one)
         for one in types
@@ -334,7 +363,7 @@ def _list(fields: Sequence[str]) -> str:
 
 
 def _describe_operands(*operands: TypedPart) -> str:
-    """Such as "value.id is a string, and 17 is a number". A constant is left out if only its value is wrong."""
+    """Describe operands, as in "value.id is a string, and 17 is a number". Omit a constant whose type is right."""
     varying = [one for one in operands if one.syntax.kind != "constant"]
     kinds = {kind for one in varying for kind in one.kinds}
     kinds |= {int, float} if kinds & {int, float} else set()
@@ -345,4 +374,4 @@ def _describe_operands(*operands: TypedPart) -> str:
     if bytes in kinds:
         described += filter(None, (corrections.describe_base64(one.syntax.value) for one in operands))
     counts_time = {frozenset(one.kinds - {float}) for one in varying} == {frozenset({int}), frozenset({datetime})}
-    return ", and ".join(described) + _TIME_AS_NUMBER * counts_time
+    return ", and ".join(described) + (_TIME_AS_NUMBER if counts_time else "")

@@ -1,6 +1,9 @@
-"""The types that CEL's operators and functions take and return.
+"""The types that CEL's operators and functions accept and return, for the type check.
 
-The evaluator is asked wherever that is possible, with a sample of each type, so that its rules stand in one place.
+The rules are derived from the evaluator wherever possible, so that the two can't disagree. For example, to find out
+whether a string can be added to an int, `_apply_to_samples` evaluates ``"a" + 1``.
+
+Each ``may_…`` function returns False only if the operation can't work for any values of the given types.
 """
 
 from __future__ import annotations
@@ -31,6 +34,7 @@ from sluice.schema.value_types import (
 )
 
 TIMESTAMP: Final[Types] = (ValueType(datetime),)
+# The int and the double have to be equal, because `may_be_equal` compares the samples.
 _SCALARS: Final = (1, 1.0, "a", b"a", True, None, datetime(2000, 1, 1, tzinfo=UTC), timedelta(1), CelOptional())
 _SAMPLES: Final[dict[type, Any]] = {**{type(sample): sample for sample in _SCALARS}, list: [], dict: {}}
 _WORDS: Final[dict[type, str]] = {
@@ -60,7 +64,7 @@ _RESULTS: Final[dict[str, Types]] = {
     "duration": (ValueType(timedelta),),
     "split": make_list_type(STRING),
 }
-"""The result of any other function is unknown. That is the purpose of ``dyn``."""
+"""The result types of functions. Those of all other functions are unknown, which for ``dyn`` is intended."""
 _ENUM_DIGITS: Final[Types] = (
     ValueType(str, allows=lambda text: text.removeprefix("-").isdigit(), words="an enum's number as a string"),
 )
@@ -68,7 +72,7 @@ _MOST_NAMES: Final = 12
 
 
 def make_variable_types(*, is_migration: bool) -> dict[str, Types]:
-    """The types of a record's variables, apart from ``value``. In a migration, what isn't UTF-8 stays bytes."""
+    """Return the types of a record's variables except ``value``. A migration sees invalid UTF-8 as bytes."""
     text = (*STRING, ValueType(bytes, is_rare=True)) if is_migration else STRING
     return {
         "valueText": text,
@@ -96,7 +100,7 @@ def make_optional_type(inner: Types) -> Types:
 
 @cache
 def _apply_to_samples(sign: str, left: type, right: type) -> Any:
-    """An operator's result for values of these kinds; None if it doesn't take them."""
+    """Return an operator's result for sample values of these kinds, or None if it doesn't accept them."""
     try:
         return OPERATORS[sign]({STEPS_LEFT: MOST_STEPS}, _SAMPLES[left], _SAMPLES[right])
     except NotEvaluatedError:
@@ -104,7 +108,7 @@ def _apply_to_samples(sign: str, left: type, right: type) -> Any:
 
 
 def _add_enum_forms(types: Types) -> Iterator[ValueType]:
-    """The types, and for an enum also the other of its two forms: names or numbers."""
+    """Yield the types. An enum equals both its names and its numbers, so yield its other form too."""
     for one in types:
         yield one
         if one.names and one.kind is int:
@@ -155,7 +159,7 @@ def find_arithmetic_result(sign: str, left: Types, right: Types) -> Types:
 def may_call(name: str, arguments: Sequence[Types]) -> bool:
     """Whether a function can take arguments of these types. The parser reports functions that don't exist."""
     overloads = [kinds for kinds in FUNCTIONS.get(name, ()) if len(kinds) == len(arguments)]
-    if not overloads or (ExactValue,) in overloads:  # a conversion, which takes more in a migration
+    if not overloads or (ExactValue,) in overloads:  # a conversion, which accepts more types in a migration
         return True
 
     def takes(wanted: type, given: Types) -> bool:
@@ -176,7 +180,7 @@ def find_call_result(name: str, arguments: Sequence[Types]) -> Types:
 
 
 def drop_rare(types: Types) -> Types:
-    """The types that ordinary values have."""
+    """Remove the types that only unusual values have (see `ValueType.is_rare`)."""
     return tuple(one for one in types if not one.is_rare)
 
 
@@ -198,7 +202,8 @@ def describe_types(types: Types) -> str:
         if one.names:
             return f"an enum with the names {list_names(one.names)}"
         if one.choices and one.kind is str:
-            return "one of " * (len(one.choices) > 1) + list_names([repr(choice) for choice in one.choices])
+            choices = list_names([repr(choice) for choice in one.choices])
+            return f"one of {choices}" if len(one.choices) > 1 else choices
         return one.words or _WORDS[one.kind]
 
     return " or ".join(dict.fromkeys(map(describe, sorted(drop_rare(types), key=lambda one: one.kind is type(None)))))
