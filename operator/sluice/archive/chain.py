@@ -1,4 +1,16 @@
-"""The two chains of an archive: numbered objects that are only created, each with the hash of the one before."""
+"""The archive's two chains of objects: the writer's commits, and the operator's amendments.
+
+A chain is a sequence of numbered objects (*links*), such as ``commits/00000000000000000042``. It has no pointer to its
+newest link (the *head*), and no link is ever overwritten. That gives it two properties:
+
+- A link is created with a request that fails if the name exists. If two processes append at the same time, one of them
+  gets `NameTakenError`. This is the only lock that the archive needs.
+- Each link contains the SHA-256 of the previous one, so a reader notices if a link was replaced.
+
+The hard part is finding the head (`find_last_link`). Mistaking an older link for the head would restore outdated data,
+or forget an erasure. So the search also looks beyond missing links, and `CommitChain.find_head` compares its result
+with the highest commit that an amendment or a summary refers to.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +32,9 @@ if TYPE_CHECKING:
     from sluice.archive.store import ObjectStore
 
 FAN_OUT: Final = 64
-"""A summary has this many parts, and each 64th amendment repeats the sum of those before it."""
+"""The number of parts of a summary. Also, every 64th amendment includes the combined effect of all earlier ones."""
 _LOOK_AHEAD: Final = (2, 3, 4, 8)
-"""Distances from the head at which objects are sought that a store may not list yet."""
+"""Distances beyond the presumed head that are also tried, in case a link is missing and the listing is outdated."""
 
 
 def commit_name(number: int) -> str:
@@ -46,7 +58,7 @@ def summary_name(level: int, last: int) -> str:
 
 
 def digest_of(data: bytes) -> str:
-    """The hash by which the next link names these stored bytes."""
+    """Return the hash by which the next link refers to these stored bytes."""
     return hashlib.sha256(data).hexdigest()
 
 
@@ -58,7 +70,7 @@ def refuse_broken_link(name: str) -> DamagedArchiveError:
 
 
 async def list_next_link(store: ObjectStore, folder: str, number: int) -> int | None:
-    """The lowest listed number above ``number``. Names that aren't numbers are passed over."""
+    """Return the lowest number above ``number`` that the store lists in a folder. Other names are ignored."""
     after = f"{folder}/{number:020}"
     while names := await store.list(f"{folder}/", after=after, limit=8):
         for name in names:
@@ -70,10 +82,12 @@ async def list_next_link(store: ObjectStore, folder: str, number: int) -> int | 
 
 
 async def find_last_link(store: ObjectStore, folder: str, known: int, *, thorough: bool = True) -> int:
-    """The highest number in a chain, or ``known`` if none is above it. A listing only adds to what GETs find.
+    """Return the highest number in a chain, or ``known`` if there is none above it.
 
-    Unless ``thorough``, it lists only if the chain has stood still, since some stores read the whole folder for that.
-    A hidden link is then found by the next call.
+    The search relies on GET requests, because a listing can be outdated, and some stores read the whole folder for it.
+    A final listing only looks for links behind a gap, or behind a delete marker in a bucket with versions.
+
+    Without ``thorough``, that listing is skipped if the chain has grown. A hidden link is then found by the next call.
     """
 
     async def exists(number: int) -> bool:
@@ -81,6 +95,7 @@ async def find_last_link(store: ObjectStore, folder: str, known: int, *, thoroug
 
     last = known
     while True:
+        # Double the step until a link is missing, and then halve it to find the last one that exists.
         step = 1
         while await exists(last + step):
             last, step = last + step, step * 2
@@ -96,7 +111,8 @@ async def find_last_link(store: ObjectStore, folder: str, known: int, *, thoroug
             is_there = await store.get_oldest(f"{folder}/{last + 1:020}") is not None
             if (listed := last + 1 if is_there else await list_next_link(store, folder, last)) is None:
                 return last
-            # If the writer has added it meanwhile, nothing was hidden. It may add another during each listing.
+            # If a plain GET finds the next link, it wasn't hidden: the writer has just added it. Stop listing in that
+            # case. If a listing takes longer than the writer's interval, each one would find another new link.
             thorough, last = thorough and not await exists(last + 1), listed
 
 
@@ -124,7 +140,7 @@ async def _fetch_head(
 
 
 class AmendmentLink(NamedTuple):
-    """A stored amendment. ``earlier`` is the sum of all before it, in each 64th."""
+    """A stored amendment. In every 64th, ``earlier`` is the combined effect of all amendments before it."""
 
     amendment: Amendment
     previous: str
@@ -133,7 +149,7 @@ class AmendmentLink(NamedTuple):
 
 
 class AmendmentChain:
-    """The operator's chain. ``amendments`` is its sum as of the last `refresh` or `append`."""
+    """The operator's chain. ``amendments`` is its combined effect as of the last `refresh` or `append`."""
 
     def __init__(self, store: ObjectStore, archive_id: str, index_keys: Mapping[int, bytes]) -> None:
         self.objects = SealedObjects(store, archive_id, index_keys)
@@ -154,29 +170,32 @@ class AmendmentChain:
             return AmendmentLink(amendment, require_type(str, document["previous"]), digest_of(data), earlier)
 
     async def refresh(self) -> Amendments:
-        """Read the amendments that are new: at most 64, however many there are."""
+        """Read the new amendments. This reads at most 64, since it can start at the last one that has ``earlier``."""
         head = await _fetch_head(self.objects, "amendments", self.amendments.count)
         last = head[0] if head else 0
         total, digest = self.amendments, self._digest
         numbers = range(max(total.count + 1, last - last % FAN_OUT), last + 1)
         new = []
         for number, link in zip(numbers, await run_concurrently(*map(self.read, numbers)), strict=True):
+            # The hash can't be checked if the link before this one was skipped.
             if link.previous != digest and (link.earlier is None or number == total.count + 1):
                 raise refuse_broken_link(amendment_name(number))
-            total, digest = link.earlier or total, link.digest  # only the first can have a sum, and it may be shorter
+            # Only the first link can have `earlier`. It replaces the known total, because it may have been shortened.
+            total, digest = link.earlier or total, link.digest
             new.append(link.amendment)
         self._advance(total.add(*new), digest)
         return self.amendments
 
     async def append(self, amendment: Amendment) -> Amendments:
-        """Add an amendment after those that were read. Raises `NameTakenError` if there are others by now."""
+        """Append an amendment. Raises `NameTakenError` if another process has appended since the last `refresh`."""
         await self._append_to(self.amendments, amendment)
         return self.amendments
 
     async def shorten(self, shorter: Amendments) -> None:
-        """Give readers a ``shorter`` sum with the same effect as that of the amendments that were read.
+        """Replace the amendments with a ``shorter`` list that has the same effect. Raises like `append`.
 
-        Readers take a sum only from each 64th amendment, so the expiry is repeated until then. Raises as `append`.
+        Only every 64th link can contain such a list. So the links up to the next one are filled by repeating the
+        current expiry, which changes nothing.
         """
         for number in range(shorter.count + 1, shorter.count - shorter.count % FAN_OUT + FAN_OUT + 1):
             if self.amendments.count != number - 1:
@@ -193,7 +212,7 @@ class AmendmentChain:
         self._advance(total.add(amendment), digest_of(data))
 
     def _advance(self, total: Amendments, digest: str) -> None:
-        if total.count > self.amendments.count:  # a concurrent task may be further
+        if total.count > self.amendments.count:  # a concurrent task may already have read further
             self.amendments, self._digest = total, digest
 
 
@@ -213,12 +232,12 @@ class CommitChain:
         self._known: int | None = None
 
     async def find_head(self, known: int = 0, *, thorough: bool = True) -> ArchiveCommit | None:
-        """The newest commit, or None in an empty archive. ``known`` is a commit that the caller has seen.
+        """Return the newest commit, or None in an empty archive. ``known`` is a commit that the caller has seen.
 
-        ``thorough`` is as for `find_last_link`; the first call always is.
+        ``thorough`` has the same meaning as in `find_last_link`. The first call is always thorough.
 
         Raises:
-            DamagedArchiveError: the chain ends below a commit that the caller, an amendment or a summary knows.
+            DamagedArchiveError: the chain ends before a commit that the caller, an amendment or a summary refers to.
         """
         objects = self.objects
         if first_time := self._known is None:
@@ -228,7 +247,7 @@ class CommitChain:
             least = self._known or 0
         head = await _fetch_head(objects, "commits", max(least, known), thorough=thorough or first_time)
         while first_time and (summarized := await list_next_link(objects.store, "summaries/1", head[0] if head else 0)):
-            await _fetch_last(objects, summary_name(1, summarized))  # only an authentic one proves anything
+            await _fetch_last(objects, summary_name(1, summarized))  # a forged summary must not count as proof
             head = await _fetch_head(objects, "commits", summarized)
         self._known = max(self._known or 0, head[0] if head else 0)
         return self.decode(*head) if head else None
@@ -240,7 +259,8 @@ class CommitChain:
     async def append(self, commit: ArchiveCommit) -> ArchiveCommit:
         """Store a commit, and return it with its digest. Raises `NameTakenError` if its number is taken.
 
-        Each call seals it differently. So after a failure, `read` that number and compare its ``writer``.
+        The stored bytes differ with each call, because the encryption uses a random salt. To find out whether a failed
+        call has stored the commit, `read` that number and compare its ``writer``.
         """
         data = await self.objects.create(commit_name(commit.number), encode_commit(commit))
         if self._known is not None:

@@ -1,7 +1,30 @@
-"""Chooses one copy of each offset, where an archive has several: the first copy, and bases.
+"""Choose which copy of each offset to read, if an archive contains several.
 
-A base lacks what compaction had removed when it was made. So a key's value must not come from an earlier copy than
-the offsets after it, where its tombstone may have been.
+An offset can be in its *first copy*, which the writer made when the record was new, and in any number of *bases*, which
+it made later (see `plan.archive.following`). In a compacted topic the copies differ, because each contains only what
+compaction had left by then. Mixing them carelessly can bring a deleted key back:
+
+    ========  ===============  ===================
+    copy      offset 10        offset 90
+    ========  ===============  ===================
+    earlier   key k = "a"      tombstone for k
+    later     (compacted)      (tombstone removed)
+    ========  ===============  ===================
+
+Either copy alone is correct. So is offset 10 from the later copy with offset 90 from the earlier one. But offset 10
+from the earlier copy with offset 90 from the later one gives a value without its tombstone. The rule is therefore that
+**lower offsets should not come from an earlier copy than higher offsets**.
+
+Readers have different priorities:
+
+- A replay wants as much history as possible. It reads the first copies, and follows the rule where only bases are left.
+- A restore wants the state at its restore point. It reads the latest copy up to the point. A base is written from the
+  lowest offset upwards, so that follows the rule even while a base is unfinished.
+- A search for a record key, as for an erasure, must not miss any record. It reads the earliest copy.
+
+Each method puts the copies in its order of preference, and `_overlay` takes each offset from the first copy that
+contains it. These choices are part of the format (``docs/archive-format.md``, "Read a partition"), and
+``tests/support/independent_reader.py`` implements them a second time.
 """
 
 from __future__ import annotations
@@ -20,7 +43,7 @@ MAX_OFFSET: Final = 2**63 - 1
 
 
 class RunPart(NamedTuple):
-    """The offsets ``[first, end)`` of the run at the index ``age``."""
+    """The offsets ``[first, end)`` of a run. ``age`` is the run's index in the list that it is from."""
 
     first: int
     end: int
@@ -29,12 +52,13 @@ class RunPart(NamedTuple):
 
 @dataclass(frozen=True)
 class PartitionCopies:
-    """All copies of a partition, as of one commit.
+    """All copies of a partition's offsets, as of one commit.
 
     Attributes:
-        runs: those up to that commit, oldest first.
-        later: bases of the same records in later commits, oldest first. Only restores read them.
-        damaged: chunks that a verification couldn't read. They are the last choice, since they may have been put back.
+        runs: the runs up to that commit, oldest first.
+        later: bases in later commits that copy the same records, oldest first. Only restores read them.
+        damaged: chunks that a verification couldn't read. They remain the last choice, because somebody may have
+            restored the objects since then.
     """
 
     runs: Sequence[ChunkRun]
@@ -42,7 +66,10 @@ class PartitionCopies:
     damaged: Sequence[DamagedCopy] = ()
 
     def choose_for_replay(self, start: int, end: int) -> list[ChunkRun]:
-        """The parts of runs with the most history, in ascending order. New bases don't change a choice that is safe."""
+        """Return the runs that a replay reads, cut so that they don't overlap, in the order of their offsets.
+
+        A new base doesn't change a choice that already follows the rule in the module's docstring.
+        """
         sound, damaged = self.split_damaged(self.runs)
         firsts = [part for part in sound if not self.runs[part.age].base]
         bases = [part for part in sound if self.runs[part.age].base]
@@ -52,13 +79,13 @@ class PartitionCopies:
         return _overlay(self.runs, [*firsts, *chosen, *damaged], start, end)
 
     def choose_for_restore(self, start: int, end: int) -> list[ChunkRun]:
-        """The parts of runs that are closest to the commit, in ascending order: the latest before it, else the next."""
+        """Return the runs that a restore reads: the latest copy up to the commit, or else the first one after it."""
         runs = [*reversed(self.runs), *self.later]
         sound, damaged = self.split_damaged(runs)
         return _overlay(runs, [*sound, *damaged], start, end)
 
     def choose_for_search(self, start: int, end: int) -> list[ChunkRun]:
-        """The parts of runs that have every record that any copy has, in ascending order: the earliest."""
+        """Return the earliest copy of each offset, which contains every record that a later copy contains."""
         sound, damaged = self.split_damaged(self.runs)
         return _overlay(self.runs, [*sound, *damaged], start, end)
 
@@ -67,7 +94,7 @@ class PartitionCopies:
         return list_ranges(self.split_damaged([*self.runs, *self.later])[0])
 
     def split_damaged(self, runs: Sequence[ChunkRun]) -> tuple[list[RunPart], list[RunPart]]:
-        """The sound and the damaged parts of runs, each in the order of the runs."""
+        """Split runs into their undamaged and their damaged parts. Both lists keep the order of the runs."""
         if not self.damaged:
             return [RunPart(run.first, run.end, age) for age, run in enumerate(runs)], []
         sound, damaged = list[RunPart](), list[RunPart]()
@@ -91,20 +118,29 @@ def list_ranges(parts: Iterable[ChunkRun | RunPart]) -> list[OffsetRange]:
 
 
 def _number_passes(runs: Sequence[ChunkRun]) -> dict[int, int]:
-    """By index of each base, the number of the writer's pass over the partition. An unclean election splits a pass."""
+    """Number the writer's passes over the partition, and return the pass of each base by its index in ``runs``.
+
+    A base belongs to the same pass as the previous base if it starts where that one ends. An unclean election can split
+    one pass into several runs.
+    """
     ages = [age for age, run in enumerate(runs) if run.base]
     begins = (int(runs[before].end != runs[age].first) for before, age in pairwise(ages))
     return dict(zip(ages, accumulate(begins, initial=0), strict=True))
 
 
 def _choose_bases(bases: Sequence[RunPart], passes: dict[int, int], wanted: Sequence[OffsetRange]) -> list[RunPart]:
-    """From the highest offset down, the earliest base that is as new as all that were chosen above, else the latest."""
+    """Choose a base for each of the ``wanted`` offsets, working from the highest offset down.
+
+    The earliest base has the most history. But it may only be used if its pass is at least as late as every pass that
+    was chosen for higher offsets. If no base qualifies, the latest one is the closest to correct.
+    """
     chosen, newest = [], 0
     for first, top in reversed(wanted):
         end = top
         while first < end:
             having = [base for base in bases if base.first < end <= base.end]
             best = next((base for base in having if passes[base.age] >= newest), having[-1])
+            # Choose again where another base starts to be available, since it may be an earlier one.
             stop = max(first, best.first, *(base.end for base in bases if base.end < end))
             chosen.append(RunPart(stop, end, best.age))
             end, newest = stop, max(newest, passes[best.age])
@@ -112,7 +148,11 @@ def _choose_bases(bases: Sequence[RunPart], passes: dict[int, int], wanted: Sequ
 
 
 def _overlay(runs: Sequence[ChunkRun], parts: Sequence[RunPart], start: int, end: int) -> list[ChunkRun]:
-    """Each offset of ``[start, end)`` from the first of ``parts`` that has it."""
+    """Take each offset of ``[start, end)`` from the first of ``parts`` that contains it.
+
+    This sweeps upwards through the offsets. ``waiting`` contains the parts that start above the current offset, and the
+    heap ``begun`` contains the ranks of the others, so that the preferred part is on top.
+    """
     waiting = sorted(((part.first, rank) for rank, part in enumerate(parts)), reverse=True)
     begun: list[int] = []
     chosen: list[RunPart] = []

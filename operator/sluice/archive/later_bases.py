@@ -1,4 +1,22 @@
-"""The bases after a commit that have the same records as the partitions had at that commit."""
+"""Find the bases that were written after a restore point, but can still be used to restore it.
+
+A restore point needs records that were archived long before it, and those copies expire before the point does. For
+example, with ``keep: 30d``, a point from day 20 is valid until day 50, but a record that was archived on day 0 expires
+on day 30. If the base of day 27 has copied that record again, the restore can read it from there.
+
+That is only correct while an offset still refers to the same record as at the point. So for each partition,
+`LaterBases` keeps an *end* below which this is certain. The end starts at the offset that was archived at the point,
+and is lowered by two events in later commits:
+
+- An unclean election cuts the partition, and Kafka reuses the offsets above the cut for other records.
+- A first copy starts below the end, which means that the writer has started the partition again.
+
+Each base is clipped to the end that applied when it was written. A base from before an election therefore stays
+complete, because it contains the very records that the point refers to.
+
+In a compacted topic, a later base is missing whatever compaction has removed since the point. `points` reports such a
+restore point as not exact.
+"""
 
 from __future__ import annotations
 
@@ -12,28 +30,30 @@ from sluice.plan.archive.commits import PartitionId
 
 
 class LaterBases:
-    """``runs`` has the bases in the commits after the one numbered ``after``, by partition and oldest first.
+    """Collects the usable bases in the commits after the commit number ``after``.
 
-    They end where Kafka may have had other records since: where an unclean election has cut the partition, or where
-    the writer has begun it again. Unlike in a summary, a base stays whole if that happens after it.
+    ``runs`` contains them by partition, oldest first. The catalog caches this object, and calls `read_until` again when
+    there are new commits.
     """
 
     def __init__(self, total: CommitSummary, expiry: ArchiveExpiry) -> None:
-        """``total`` sums up the commits that ``expiry`` leaves, up to the one that it begins after."""
+        """``total`` is the summary of all unexpired commits up to the restore point's commit."""
         self.expiry = expiry
         self.after = self._last = total.last
         self.runs: dict[PartitionId, tuple[ChunkRun, ...]] = {}
         self._ends = {place: partition.offset for place, partition in total.partitions.items()}
 
     async def read_until(self, tree: CommitTree, last: int) -> None:
-        """Add the commits up to ``last``, or up to one that is lost."""
+        """Read the commits up to ``last``. Stop early, without an error, at a commit that is lost."""
 
         def add_unless_cut(summary: CommitSummary) -> bool:
+            # A summary has already dropped the offsets that an election cut off, even from bases that were written
+            # before the election. Returning True makes the walk read the summary's parts instead.
             if not summary.cut_places:
                 self._add(summary)
             return bool(summary.cut_places)
 
-        # A point before a lost commit can still be restored. Its plan names the offsets that it then lacks.
+        # A point before a lost commit can still be restored. The restore's plan lists the offsets that are missing.
         with suppress(DamagedArchiveError):
             async for commit in tree.walk(cover_commits(self._last + 1, last), None, add_unless_cut, whole=True):
                 self._add(summarize_commit(commit))

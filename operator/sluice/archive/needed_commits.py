@@ -1,4 +1,22 @@
-"""The commits older than ``keep`` that restore points still need, by topic."""
+"""Find the commits that are older than ``keep``, but that restore points still need.
+
+Usually a base copies a record again before its first copy expires. That isn't possible if Kafka has deleted the record
+in the meantime. For example, take ``keep: 30d`` and a topic with a retention of 7 days. A record from day 0 is part of
+every restore point until day 7, and the last of those points is valid until day 37. No base ever copies the record, so
+its commit has to be kept until day 37 instead of day 30.
+
+The daily expiry (`engine.archive.expiry`) calls two functions, and stores the result for each topic in
+`ArchiveExpiry.kept`:
+
+- `find_uncovered_topics` protects the newest restore point. If that point would lose offsets of a topic, nothing of the
+  topic expires, and the Archive reports the delay.
+- `find_needed_commits` protects all other unexpired points. It lists the offsets that would be left without an
+  undamaged copy, and then walks backwards through the old commits until it has found them all. It gives up on a topic
+  if keeping a commit would break a promise to delete records (`plan.archive.stay_limits`). The oldest points are then
+  incomplete, which `points` reports.
+
+A topic always keeps all commits from some number on, never single commits.
+"""
 
 from __future__ import annotations
 
@@ -16,18 +34,21 @@ from sluice.plan.archive.offset_ranges import OffsetRange, intersect_ranges, sub
 from sluice.plan.archive.stay_limits import CopyAge, StayLimits
 
 _LONGEST_BLOCK_MS: Final = 12 * 3_600_000
-"""A summary of at most this time stays as a whole. Topics then begin where summaries do, which spares reads."""
+"""A block of commits that spans at most this time is kept as a whole, even if only a part of it is needed.
+
+A topic's commits then start where a summary starts, so readers can use the summary instead of single commits.
+"""
 
 
 class _Lack(NamedTuple):
-    """The offsets of a partition that earlier commits have to provide, and its damaged copies."""
+    """The offsets of a partition that have yet to be found in older commits, and its damaged copies."""
 
     offsets: Sequence[OffsetRange]
     damaged: Sequence[DamagedCopy]
 
 
 async def find_uncovered_topics(catalog: Catalog, point: ArchiveCommit, first_commit: int) -> set[str]:
-    """The topic ids of which a restore point would lose offsets, if the commits before ``first_commit`` expired."""
+    """Return the topic ids in which a restore point would lose offsets if commits before ``first_commit`` expired."""
     await catalog.tree.add_up(left := CommitSummary(), cover_commits(first_commit, point.number))
     uncovered = set()
     for topic in point.point.topics if point.point else ():
@@ -42,9 +63,10 @@ async def find_uncovered_topics(catalog: Catalog, point: ArchiveCommit, first_co
 
 
 async def find_needed_commits(catalog: Catalog, first_commit: int, limits: StayLimits) -> dict[str, int]:
-    """The first commit of each topic id that needs earlier ones, for all points from ``first_commit`` on to be whole.
+    """Return the oldest commit that each topic needs for the restore points from ``first_commit`` on.
 
-    Commits that would break the ``limits`` don't stay, and neither do those before them.
+    Topics that need nothing before ``first_commit`` are omitted. A commit that would break the ``limits`` isn't kept,
+    and neither are the commits before it.
     """
     search = _BackwardSearch(catalog.amendments.expiry, await _list_lacking(catalog, first_commit), limits)
     blocks = cover_commits(catalog.first_commit, first_commit - 1) if search.lacking else ()
@@ -57,7 +79,7 @@ async def find_needed_commits(catalog: Catalog, first_commit: int, limits: StayL
 
 
 class _BackwardSearch:
-    """Takes blocks of commits from the latest back, until they have a sound copy of all that is ``lacking``."""
+    """Visits blocks of commits from newest to oldest, until it has an undamaged copy of all ``lacking`` offsets."""
 
     def __init__(self, expiry: ArchiveExpiry, lacking: dict[PartitionId, _Lack], limits: StayLimits) -> None:
         self.lacking = lacking
@@ -65,7 +87,7 @@ class _BackwardSearch:
         self._expiry, self._limits = expiry, limits
 
     def enter_or_take(self, block: CommitSummary) -> bool:
-        """Whether a block has to be split. Otherwise it is taken as a whole."""
+        """Return True if the walk has to split the block into its parts. Otherwise process it as a whole."""
         began_ms = min((min(t.first_ms, t.last_ms) for t in block.topics.values()), default=block.latest_ms)
         if block.latest_ms - began_ms > _LONGEST_BLOCK_MS and any(self._is_needed(block, p) for p in self.lacking):
             return True
@@ -73,17 +95,18 @@ class _BackwardSearch:
         return False
 
     def take(self, block: CommitSummary) -> None:
-        """Go on with the block before the last one."""
+        """Process the next older block: note the topics that need it, and remove the offsets that it provides."""
         too_old = self._limits.choose_too_old(_list_ages(block))
         for place, lack in list(self.lacking.items()):
             first, left = self._expiry.first_commit_of(place.topic_id), lack.offsets
             if block.last < first or too_old is None or place.topic_id in too_old:
-                left = []
+                left = []  # give up: the block has already expired for this topic, or must not be kept
             elif self._is_needed(block, place):
                 self.needed[place.topic_id] = max(first, block.topics[place.topic_id].first_commit)
                 left = subtract_ranges(
                     left, PartitionCopies(block.partitions[place].runs, (), lack.damaged).list_sound()
                 )
+            # Before an unclean election, the offsets above the cut belonged to other records.
             if (cut := block.partitions.get(place, PartitionSummary()).cut) >= 0:
                 left = intersect_ranges(left, [(0, cut)])
             if left:
@@ -105,16 +128,17 @@ def _list_ages(block: CommitSummary) -> Iterator[CopyAge]:
 
 
 async def _list_lacking(catalog: Catalog, first_commit: int) -> dict[PartitionId, _Lack]:
-    """The offsets that the points from ``first_commit`` on need, and of which these commits have no sound copy.
+    """Return the offsets that the points from ``first_commit`` on need, but that only older commits can provide.
 
-    The oldest point stands for all: later ones begin no earlier, and what they add is in later commits.
+    It is enough to look at the oldest of these points. Later points don't start at lower offsets, and the offsets that
+    they add are in later commits.
     """
     oldest, newest = await catalog.find_next_point(first_commit), await catalog.find_point()
     if oldest is None or newest is None:
         return {}
-    # A partition that waits for its first point may need all that it has.
+    # A partition that is archived but isn't in a restore point yet may need all of its offsets.
     starts = dict.fromkeys(oldest.positions, 0) | dict(_list_starts(oldest))
-    # After an unclean election, a partition may begin earlier than before.
+    # The exception: after an unclean election, a partition can start at a lower offset than before.
     starts |= {place: min(start, starts[place]) for place, start in _list_starts(newest) if place in starts}
     await catalog.tree.add_up(left := CommitSummary(), cover_commits(first_commit, oldest.number))
     later, lacking = await catalog.find_later_bases(oldest.number), {}

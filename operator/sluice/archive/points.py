@@ -1,4 +1,20 @@
-"""The offsets that a restore point lacks of a topic, and how far back an archive's points are whole and exact."""
+"""Assess restore points: which offsets a restore would miss, and how far back the points can be trusted.
+
+The status and the manual use two terms for the quality of a restore point:
+
+- It is *whole* if the archive has a readable copy of every offset that Kafka had at the point.
+- It is also *exact* if a restore gives the same keys and values as Kafka had. A whole point can be inexact only in a
+  compacted topic, if some offsets have to be read from a copy of another time (see `later_bases`).
+
+A point isn't whole if copies have expired (see `needed_commits`) or are damaged.
+
+Here is an example of a point that is whole but not exact. A key is set on day 0 and changed on day 25, and compaction
+then removes the first value. Once the copy of day 0 has expired, a restore of day 20 reads that offset from the base of
+day 27, which doesn't contain the value. No offset is missing, but the key is.
+
+`assess_topic` examines one point for the plan of a restore. `assess_points` finds the oldest point of each quality for
+the Archive's status.
+"""
 
 from __future__ import annotations
 
@@ -16,16 +32,16 @@ from sluice.plan.archive.offset_ranges import OffsetRange, subtract_ranges
 
 @dataclass(frozen=True)
 class TopicAssessment:
-    """A topic as a restore reads it. The mappings are by the numbers of the partitions that they concern.
+    """The data that a restore can read of one topic. The mappings are by partition number.
 
     Attributes:
         missing: the offsets of which the archive has no copy.
-        damaged: those whose only copies a verification couldn't read.
-        sizes: the stored bytes that are read; an estimate where a range begins or ends inside a run.
-        min_ms: the earliest timestamp of the copies that are read, if they have records.
-        is_exact: False for a compacted topic that lacks offsets, or gets them from a copy of another time. Keys that
-            were changed or deleted near the point's time may then be missing, have an older value, or be back.
-        last_commit: the latest commit that is read, which is after the point's if later bases fill it.
+        damaged: the offsets whose only copies a verification couldn't read.
+        sizes: the stored bytes that are read. This is an estimate if a range starts or ends inside a run.
+        min_ms: the earliest timestamp in the copies that are read, or None if they contain no records.
+        is_exact: False for a compacted topic with missing offsets, or with offsets from a copy of another time. Keys
+            that were changed or deleted near the point's time may then be missing, have an older value, or reappear.
+        last_commit: the latest commit that is read. It is after the point's commit if later bases are used.
     """
 
     missing: Mapping[int, Sequence[OffsetRange]]
@@ -37,14 +53,14 @@ class TopicAssessment:
 
 
 class PointMark(NamedTuple):
-    """A restore point. Only commits tell the order of points, since a writer's clock may have been wrong."""
+    """Identifies a restore point. Order points by ``commit``, because the writer's clock may have been wrong."""
 
     commit: int
     time_ms: int
 
 
 class PointSpans(NamedTuple):
-    """The oldest restore point, and those from which on all are whole, and exact too; None if none is."""
+    """The oldest restore point, the oldest from which on all are whole, and the same for exact. Each can be None."""
 
     oldest: PointMark | None = None
     whole: PointMark | None = None
@@ -52,7 +68,7 @@ class PointSpans(NamedTuple):
 
 
 async def assess_topic(catalog: Catalog, commit: int, topic: TopicAtPoint) -> TopicAssessment:
-    """Find out what a restore of the point in ``commit`` gets of one of its topics. Raises `ArchiveError`."""
+    """Assess one topic of the restore point in ``commit``. Raises `ArchiveError`."""
     spans = enumerate(zip(topic.starts, topic.ends, strict=True))
     ranges = {PartitionId(topic.topic_id, number): (start, end) for number, (start, end) in spans if start < end}
     all_copies = await catalog.list_point_copies(ranges, commit)
@@ -67,20 +83,22 @@ async def assess_topic(catalog: Catalog, commit: int, topic: TopicAtPoint) -> To
         sizes[place.partition] = sum(run.size for run in runs)
         times += (run.min_ms for run in runs if run.min_ms >= 0)
         last = max([last, *(run.last_commit for run in runs)])
+        # Compare with the choice without later bases and without damage, which is what the point originally had.
         is_as_then = is_as_then and not holes and runs == PartitionCopies(copies.runs).choose_for_restore(*span)
     is_exact = is_as_then or not await _is_compacted(catalog, topic.topic_id, topic.config)
     return TopicAssessment(missing, damaged, sizes, min(times, default=None), is_exact, last)
 
 
 async def assess_points(catalog: Catalog) -> PointSpans:
-    """Find out how far back points are whole and exact. Raises `ArchiveError`.
+    """Find out how far back the restore points are whole and exact. Raises `ArchiveError`.
 
-    Expiry takes most from the oldest point, so only that one is looked at, besides the damage.
+    Assessing every point would take too long. The oldest point loses the most through expiry, so only that one is
+    assessed. Its missing offsets and the known damage then show which later point is the first to be unaffected.
     """
     oldest = await catalog.find_next_point(catalog.amendments.expiry.first_commit)
     if oldest is None or oldest.point is None:
         return PointSpans()
-    # By partition, the first offset that a point needs to have in order to be whole, or to be exact.
+    # For each affected partition, the offset at or above which it has to start in a point that is whole, or exact.
     whole_from, exact_from, exact_commit = dict[PartitionId, int](), dict[PartitionId, int](), oldest.number
     async for topic in iterate_cooperatively(oldest.point.topics):
         found = await assess_topic(catalog, oldest.number, topic)
@@ -107,7 +125,10 @@ async def _is_compacted(catalog: Catalog, topic_id: str, config: Mapping[str, st
 
 
 async def _find_first_point(catalog: Catalog, first: int, starts: Mapping[PartitionId, int]) -> ArchiveCommit | None:
-    """The first point from the commit ``first`` on whose partitions begin at ``starts`` or later, or are gone."""
+    """Return the first point from the commit ``first`` on in which each partition starts at ``starts`` or above.
+
+    A partition also qualifies once its topic has left the archive. Start offsets grow, so this is a binary search.
+    """
     last_commits = {topic.topic_id: topic.last_commit for topic in await catalog.topics()}
 
     def is_late_enough(commit: ArchiveCommit) -> bool:
@@ -120,7 +141,7 @@ async def _find_first_point(catalog: Catalog, first: int, starts: Mapping[Partit
         )
 
     found, low, high = None, first, catalog.head.point_commit if catalog.head else 0
-    middle = low  # usually the answer
+    middle = low  # try the first point first, since it is usually the answer
     while low <= high and (commit := await catalog.find_next_point(middle)) is not None:
         if is_late_enough(commit):
             found, high = commit, middle - 1

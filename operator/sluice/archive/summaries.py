@@ -1,4 +1,15 @@
-"""Summaries: what a range of commits has of each partition. They form a tree, by which readers find commits."""
+"""Summaries: an index of the commits, so that a reader doesn't have to fetch each of them.
+
+A summary of level 1 covers 64 commits, one of level 2 covers 64 summaries of level 1, and so on. For example,
+`cover_commits` describes the commits 1 to 4,162 with four objects: one summary of level 2 (1 to 4,096), one of level 1
+(up to 4,160), and two commits.
+
+A summary stays small because it joins consecutive chunks into a `ChunkRun`. A partition that is archived without
+interruption has a single run of first copies, however many commits there are. Readers decide on runs (`copies`), and
+fetch only the commits that contain the chosen chunks.
+
+Summaries contain nothing that isn't in the commits, so a missing or damaged one is replaced by reading its parts.
+"""
 
 from __future__ import annotations
 
@@ -50,9 +61,10 @@ def cover_commits(first: int, last: int) -> Iterator[CommitBlock]:
 
 
 class ChunkRun(NamedTuple):
-    """Chunks of a partition that follow each other, in offsets and in commits. All are bases (1), or none (0).
+    """Chunks of a partition that are consecutive in their offsets, and in the order of their commits.
 
-    A ``closed`` run is older than an unclean election, and is never continued.
+    Either all of them are bases (``base`` is 1) or none is. A run is ``closed`` if an unclean election happened after
+    it. It is then never extended, because the following offsets belong to another history.
     """
 
     first: int
@@ -73,9 +85,10 @@ class ChunkRun(NamedTuple):
 
 
 class PartitionSummary(NamedTuple):
-    """A partition's runs and gaps, oldest first, and its last position. Chunks of earlier commits end at ``cut``.
+    """A partition's runs and gaps in a range of commits, oldest first, and its last position.
 
-    ``offset`` and ``cut`` are -1 if there is none.
+    ``cut`` is the lowest offset that an unclean election in this range has replaced. Chunks of earlier commits are only
+    valid below it. ``offset`` and ``cut`` are -1 if there is none.
     """
 
     offset: int = -1
@@ -104,12 +117,14 @@ class PartitionSummary(NamedTuple):
 
 
 def append_run(runs: tuple[ChunkRun, ...], run: ChunkRun) -> tuple[ChunkRun, ...]:
-    """The runs with a later one, which is joined to the run that it continues."""
+    """Add a later run. If it continues an earlier run of the same kind, the two are joined."""
     for index in reversed(range(len(runs))):
         first, end, base, first_commit, _, records, size, low, high, closed = runs[index]
         if base != run.base and (end <= run.first or run.end <= first):
             continue
-        if base != run.base or closed or end != run.first:  # of two copies of an offset, the later stays the later run
+        # Joining moves the new run back in the list. It must not pass another copy of its offsets, because readers
+        # take the order of the runs as the age of the copies.
+        if base != run.base or closed or end != run.first:
             break
         low = run.min_ms if not records else min(low, run.min_ms) if run.records else low
         amounts = records + run.records, size + run.size, low, max(high, run.max_ms)

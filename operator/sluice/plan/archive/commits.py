@@ -42,12 +42,17 @@ class Pack(NamedTuple):
 
 
 class Chunk(NamedTuple):
-    """The committed record batches of a partition's offsets ``[first, end)``: ``size`` sealed bytes ``at`` in a pack.
+    """The committed record batches of a partition's offsets ``[first, end)``, encrypted and stored in a pack.
 
-    Markers and aborted batches are left out, so a chunk may be empty. Its first batch may begin before ``first``.
-    ``max_ms`` is its latest timestamp, and ``min_ms`` the earliest of its batches' first ones; -1 without any.
-    ``epoch`` is the leader epoch
-    of its last offset. ``base``: it is a second copy, made so that the first can expire while Kafka has the records.
+    Transaction markers and aborted batches are left out, so a chunk may be empty. Its first batch may begin before
+    ``first``.
+
+    Attributes:
+        min_ms: the earliest timestamp with which one of its batches begins; -1 without records.
+        max_ms: its latest timestamp; -1 without records.
+        epoch: the leader epoch of its last offset.
+        at: its position in the pack, in bytes. ``size`` is its length there.
+        base: whether it is a further copy of offsets that were already archived (see `following`).
     """
 
     place: PartitionId
@@ -96,10 +101,15 @@ class DamagedCopy(NamedTuple):
 
 
 class ArchivePosition(NamedTuple):
-    """The ``offset`` up to which a partition is archived, and the leader ``epoch`` of the offset before.
+    """The writer's progress in one partition. `following` explains bases.
 
-    The writer copies ``[base_offset, base_end)`` a second time. The next base ends at ``base_mark``.
-    All records from ``offset`` on were written after ``caught_up_ms``.
+    Attributes:
+        offset: the partition is archived up to this offset, exclusively.
+        epoch: the leader epoch of the offset before ``offset``, with which the writer detects an unclean election.
+        base_offset: the next offset that the current base copies.
+        base_end: the end of the current base. The base is finished when ``base_offset`` reaches it.
+        base_mark: the end of the next round's base.
+        caught_up_ms: all records from ``offset`` on were written after this time.
     """
 
     offset: int

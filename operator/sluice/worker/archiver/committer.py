@@ -1,4 +1,18 @@
-"""The writer's side of the bucket: it fences its predecessor, uploads packs, and commits them."""
+"""The archive writer's side of the bucket: it fences the previous writer, uploads packs, and commits them.
+
+Packs are uploaded first, and a commit then lists their chunks together with the new position in each partition.
+Creating the commit is the one atomic step. If the writer dies before it, no commit refers to the packs, and the next
+writer fetches the same records again from the positions in the last commit. So no record is lost or listed twice.
+
+Kubernetes can't guarantee that only one writer runs, so the chain of commits is also the lock. A commit's name is its
+number, and the bucket refuses to create a name twice. For example:
+
+1. Writer A has written commit 41, and then loses its network. Kubernetes starts writer B.
+2. B reads commit 41, and writes an empty commit 42 (`WriterChain.fence`).
+3. A comes back and tries to write commit 42. The name is taken, so A stops with `FencedError`.
+
+A writer that has been fenced never fences back. Otherwise two writers could take the archive from each other forever.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +41,15 @@ from sluice.worker.archiver.clock import WriterClock
 
 _UPLOADS: Final = 4
 _TRUSTED_SECONDS: Final = 60.0
-"""After a longer pause, a successor's commits may have expired, so that the next number is free again."""
+"""After a longer pause, the writer looks for a newer head before it commits.
+
+A free number doesn't prove that there is no successor, because the successor's first commits may have expired.
+"""
 _AMENDMENTS_EVERY_MS: Final = 300_000
 
 
 class WriterChain:
-    """The commits of one worker, over all its sessions. ``writer`` is its id in them."""
+    """Appends the commits of one writer process, across all its sessions. ``writer`` is its id in these commits."""
 
     def __init__(self, assignment: WriterAssignment, writer: str) -> None:
         self._assignment = assignment
@@ -47,7 +64,7 @@ class WriterChain:
         self._amendments_ms = 0
 
     def list_erased(self) -> Sequence[ErasedKey]:
-        """The erased keys, as of a few minutes ago."""
+        """Return the erased record keys. The list can be a few minutes old."""
         return self._amendments.amendments.erased
 
     def use_keys(self, index_keys: Mapping[int, bytes]) -> None:
@@ -56,13 +73,14 @@ class WriterChain:
         self._index_keys.update(index_keys)
 
     async def fence(self, store: ObjectStore, future_ms: int) -> None:
-        """Begin a session with an empty commit. That also settles whether the last session's last commit counts.
+        """Start a session by writing an empty commit, which stops any other writer.
 
-        ``future_ms`` is as in `WriterTopics`.
+        This also settles a commit of the previous session whose request timed out: either it is found as the head, or
+        its number is now taken and it can't arrive later. ``future_ms`` is described in `WriterTopics`.
 
         Raises:
-            FencedError: another worker has taken over from this one.
-            RefusedError: the archive follows another Kafka.
+            FencedError: another writer has taken over from this one.
+            RefusedError: the archive belongs to another Kafka cluster.
         """
         mine, index_keys = self._assignment, self._index_keys
         self._chain = CommitChain(store, mine.archive_id, index_keys)
@@ -73,7 +91,7 @@ class WriterChain:
             if not timelines:
                 raise RefusedError(f"{store.url} doesn't have the archive any more. Put its objects back from a copy")
             number, kafka_id = timelines[-1].number, timelines[-1].kafka_id
-            if head.timeline > max(number, mine.timeline):  # it began between the two requests
+            if head.timeline > max(number, mine.timeline):  # a new generation started between the two requests
                 number, kafka_id = head.timeline, head.kafka_id
             if (number, kafka_id) != (mine.timeline, mine.kafka_id):
                 raise RefusedError(
@@ -87,29 +105,33 @@ class WriterChain:
                 self.clock = WriterClock()
                 head = set_back(head, self.clock.read_ms())
             self.head = head
+            # A new archive generation follows another Kafka cluster, in which the old positions mean nothing.
             if head.timeline < mine.timeline or not head.number:
                 head = replace(head, names={}, positions={}, stuck={}, base_ms=self.clock.read_ms())
             try:
                 await self._append(replace(head, chunks=(), gaps=(), point=None))
             except NameTakenError:
-                continue
+                continue  # another commit got there first, so read the head again
             self._has_fenced = True
             return
 
     async def read_last_point(self) -> RestorePoint | None:
-        """The newest restore point, unless it is of a former timeline, dated in the future, or damaged."""
+        """Return the newest restore point, unless it is from a previous generation, from the future, or damaged."""
         try:
             commit = await self._chain.read(self.head.point_commit) if self.head.point_commit else None
-        except DamagedArchiveError:  # a verification reports it, and the next point can do without it
+        except DamagedArchiveError:  # a verification reports the damage, and the next point doesn't depend on it
             return None
         if commit is None or commit.point is None or commit.timeline != self._assignment.timeline:
             return None
         return commit.point if commit.point.time_ms - self.clock.read_ms() <= MOST_SKEW_MS else None
 
     async def commit(self, contents: ArchiveCommit) -> None:
-        """Add the next commit, with the chain's own fields set. Raises `FencedError` if another worker has.
+        """Append the next commit. This fills in its number, hash, time and writer.
 
-        Raises `DoubtError` for chunks of a day that is closed, since the operator may be destroying its keys.
+        Raises:
+            FencedError: another writer has appended a commit.
+            DoubtError: a chunk is encrypted with the key of a day that has been closed. The operator takes a commit
+                from a later day as proof that the key is out of use, and may be destroying it.
         """
         open_day = find_open_day(datetime.fromtimestamp(self.head.time_ms / 1000, UTC))
         if late := [chunk.key.day for chunk in contents.chunks if chunk.key.day < open_day]:
@@ -118,6 +140,7 @@ class WriterChain:
             self._amendments_ms = read_clock_ms()
             await self._amendments.refresh()
         since, since_ms = self._appended
+        # Check both clocks: the monotonic one stops while a machine is suspended, and the other can be set back.
         if max(time.monotonic() - since, (read_clock_ms() - since_ms) / 1000) > _TRUSTED_SECONDS:
             head = await self._chain.find_head(self.head.number)
             if head is not None and head.digest != self.head.digest:
@@ -125,7 +148,7 @@ class WriterChain:
         try:
             await self._append(contents)
         except NameTakenError:
-            await self._chain.find_head(self.head.number)  # raises if no writer has made that object
+            await self._chain.find_head(self.head.number)  # raises if that object isn't a real commit
             raise _explain_fencing(self.head.number + 1) from None
 
     async def _append(self, contents: ArchiveCommit) -> None:
@@ -153,7 +176,7 @@ def _explain_fencing(number: int) -> FencedError:
 
 
 class HeldRun(NamedTuple):
-    """A run that waits for more of its partition, and the key that will seal it."""
+    """A small run that waits for more records of its partition, and the key that will encrypt it."""
 
     run: BatchRun
     key_id: KeyId
@@ -178,7 +201,7 @@ class PackUploads:
         self._running: set[asyncio.Task[list[Chunk]]] = set()
 
     def add(self, place: PartitionId, run: BatchRun, key_id: KeyId, key: bytes, *, base: bool) -> None:
-        """Take a run. The memory of its parts is free afterwards."""
+        """Add a run to the current pack. Afterwards the caller may reuse the memory of the run's parts."""
         self._size += run.size
         if run.size < CHUNK_BYTES // 2:
             run.parts = [b"".join(run.parts)]
@@ -197,7 +220,7 @@ class PackUploads:
             self._close_pack()
 
     async def await_room(self) -> None:
-        """Wait until few enough uploads run. Raises the error of one that has failed."""
+        """Wait until fewer than `_UPLOADS` uploads are running. Raises the error of any upload that has failed."""
         while len(self._running) >= _UPLOADS:
             await asyncio.wait(self._running, return_when=asyncio.FIRST_COMPLETED)
         for upload in self._uploads:
@@ -205,7 +228,7 @@ class PackUploads:
                 upload.result()
 
     def take_uploads(self) -> list[asyncio.Task[list[Chunk]]]:
-        """The uploads of all that was added since the last call, in its order."""
+        """Close the current pack, and return the uploads of everything added since the last call, in order."""
         self._close_pack()
         uploads, self._uploads = self._uploads, []
         return uploads
@@ -250,4 +273,5 @@ class PackUploads:
     def _note_end(self, upload: asyncio.Task[list[Chunk]]) -> None:
         self._running.discard(upload)
         if not upload.cancelled():
-            upload.exception()  # a session ends with the first failure, and asyncio would log the others
+            # Mark the error as retrieved. The first failure ends the session, and asyncio would log all others.
+            upload.exception()

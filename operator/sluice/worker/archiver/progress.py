@@ -1,4 +1,12 @@
-"""The state that a session's next commit stores: positions, gaps, the pending restore point, and what is stuck."""
+"""The state that the archive writer's next commit stores: positions, gaps, stuck partitions and a restore point.
+
+A restore point starts as a `PendingPoint`, with the high watermarks that a survey has read. It is only committed once
+the writer has fetched every partition up to there. It is dropped if Kafka has changed those records in the meantime, by
+compaction, deletion or an unclean election, because the archive could then not reproduce that state. A later survey
+proposes the next point.
+
+`plan.archive.following` explains bases and missed tombstones.
+"""
 
 from __future__ import annotations
 
@@ -139,7 +147,7 @@ class PendingPoint:
 
 
 class WriterProgress:
-    """Begins at a commit, and takes in surveys and fetched runs. It has no effects."""
+    """Starts from a commit, and is updated with surveys and fetched runs. It does no I/O."""
 
     def __init__(
         self,
@@ -257,7 +265,12 @@ class WriterProgress:
         return self.partitions.get(partition.place) is partition and partition.replaced_from is None
 
     def may_copy_base(self, partition: FollowedPartition) -> bool:
-        """Whether a base is open and may go on. That of a compacted topic would spoil a pending point, so it waits."""
+        """Return whether the partition has an unfinished base that may be fetched now.
+
+        A base of a compacted topic pauses while a restore point is pending. It could be missing records that compaction
+        removed after the point's time, and a restore would prefer it as the latest copy. The exception is the base
+        after missed tombstones, for which the point itself waits.
+        """
         waits = self.pending is not None and partition.seen is not None and partition.seen.compacted
         is_open = following.has_open_base(partition.position) or partition.repair is not None
         return following.is_repairing(partition.position) if waits else is_open
@@ -293,9 +306,11 @@ class WriterProgress:
         partition.replaced_from, partition.readable, self.pending = first, False, None
 
     def stop_waiting(self) -> None:
-        """Let the pending point end before open transactions, and go without new topics that are still being copied.
+        """Stop waiting for open transactions and for new topics, so that they don't delay the point for all topics.
 
-        Kafka compacts only below the last stable offset, so no record before such an end gave way to one after it.
+        A partition with an open transaction then ends before that transaction, and a new topic is left out. This is
+        safe because Kafka only compacts below the last stable offset: no record before that end was replaced by one
+        after it.
         """
         if self.is_point_complete() or (pending := self.pending) is None:
             return
@@ -342,7 +357,9 @@ class WriterProgress:
             stuck=stuck,
             compacted={topic_id: time_ms for topic_id, time_ms in self._compacted.items() if topic_id in named},
         )
-        for partition in self.partitions.values():  # only now, so that all lost records are in earlier commits
+        # A `Replaced` gap only cuts the chunks of earlier commits. This commit may still contain lost records, so the
+        # gap goes into the next one.
+        for partition in self.partitions.values():
             if (first := partition.replaced_from) is not None:
                 self._note_gap(partition.place, first, partition.position.offset, GapCause.REPLACED)
                 partition.move_to(following.move_back(partition.position, first, partition.epochs.before(first)))

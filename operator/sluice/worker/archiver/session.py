@@ -1,6 +1,13 @@
-"""One session of the writer: it surveys Kafka, fetches from each leader, and commits, all at the same time.
+"""One session of the archive writer, which copies records from Kafka to the bucket.
 
-A failure of one partition or broker only stops these. Any other ends the session, and the next begins at the bucket.
+Three kinds of tasks run concurrently, and share a `WriterProgress`:
+
+- One task *surveys* Kafka: it reads the partitions, their leaders and their offsets, and proposes a restore point.
+- One task for each broker fetches new records, and with lower priority the bases. It passes them to `PackUploads`.
+- `WriterSession.run` commits at a fixed interval, or as soon as all records of the proposed point are fetched.
+
+If a partition or a broker fails, only the affected partitions pause. Any other failure ends the session. The next
+session starts from the last commit in the bucket, so nothing in memory has to be repaired.
 """
 
 from __future__ import annotations
@@ -123,6 +130,8 @@ class WriterSession:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _commit(self) -> None:
+        # No await may come between these two calls. The positions have to match the uploaded chunks exactly, and the
+        # fetching tasks advance both.
         uploads, contents = self._packs.take_uploads(), self._progress.take_contents()
         repairs = self._progress.describe_repairs()
         chunks = [chunk for upload in uploads for chunk in await upload]
@@ -261,6 +270,7 @@ class WriterSession:
         for part in parts:
             one, offset, epochs = asked[part.topic_id, part.partition]
             taken += len(part.records)
+            # A survey or a commit may have moved the partition while the request was under way.
             if (one.find_next(base=base), one.epochs) != (offset, epochs) or not progress.is_following(one):
                 continue
             if base and not progress.may_copy_base(one):
