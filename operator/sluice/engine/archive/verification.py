@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Final
 
 from sluice.api.archive import VERIFY_ANNOTATION, VerificationStatus
@@ -25,9 +26,8 @@ async def verify_archive(scan: ArchiveScan) -> None:
     if scan.found is None:
         return
     if run is None or run.completion_time is not None:
-        last, schedule = run.completion_time if run else None, archive.spec.verify
-        due = find_next_time(schedule.schedule, last or archive.created) if schedule else None
-        if not ((request and request != (run.request if run else None)) or (due is not None and due <= now)):
+        if not _is_due(archive, now):
+            # The previous Job is still there if the operator stopped just after storing its result.
             objects = maintenance_objects(archive, _TASK)
             if run is not None and await context.kube.get("batch/v1", "Job", archive.namespace, objects.job):
                 await end_maintenance(context, archive, _TASK)
@@ -67,6 +67,19 @@ async def verify_archive(scan: ArchiveScan) -> None:
     await scan.store({"verification": ended, "conditions": conditions})
     context.events.publish(archive, "Normal" if is_sound else "Warning", reason, message, action="Verify")
     await end_maintenance(context, archive, _TASK)
+
+
+def _is_due(archive: Archive, now: datetime) -> bool:
+    """Return whether to start a verification, because of a new request or the schedule."""
+    previous, request = archive.status.verification, archive.annotations.get(VERIFY_ANNOTATION)
+    answered_request = previous.request if previous else None
+    if request and request != answered_request:
+        return True
+    if archive.spec.verify is None:
+        return False
+    completed = previous.completion_time if previous else None
+    next_time = find_next_time(archive.spec.verify.schedule, completed or archive.created)
+    return next_time is not None and next_time <= now
 
 
 def replace_condition(scan: ArchiveScan, new: Condition) -> list[dict[str, object]]:

@@ -68,8 +68,15 @@ def describe_writer(archive: Archive, topics: Iterable[str] = ()) -> WorkerSet:
         ("Cluster", "kafka-cluster", "Describe"),
     )
     cluster = WorkerCluster(archive.spec.cluster_ref, names, commits=False, further_rights=rights)
-    has_started = archive.status.writer_since is not None
-    return WorkerSet(ARCHIVE_WORKERS, archive, (cluster,), has_started, archive.spec.template, _RETRIES, None)
+    return WorkerSet(
+        ARCHIVE_WORKERS,
+        owner=archive,
+        clusters=(cluster,),
+        has_started=archive.status.writer_since is not None,
+        template=archive.spec.template,
+        backoff_limit=_RETRIES,
+        quota=None,
+    )
 
 
 async def select_archived_topics(scan: ArchiveScan) -> None:

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
-from sluice.api.base import ConditionType
+from sluice.api.base import Condition, ConditionType
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
@@ -28,6 +28,7 @@ from sluice.plan.restore.gate import ENDED, waits_for_restore
 from sluice.plan.restore.reports import report_interruption
 from sluice.plan.restore.states import (
     RestoreAction,
+    RestoreState,
     RestoreWish,
     find_restore_wish,
     find_state_in_status,
@@ -43,6 +44,17 @@ _WAYS_OUT: Final = (
     "If the restore can't finish, remove spec.restoreFrom to keep what it has restored. Or, to begin again, delete the"
     f" restored topics and then topic {RECORD_TOPIC}"
 )
+
+
+class _RestoreOutcome(NamedTuple):
+    """The new ``status.restore``, and how the cluster's conditions report it. ``stalled``: a person has to act."""
+
+    restore: RestoreStatus | None
+    reason: Reason = Reason.RESTORING
+    stalled: bool = False
+
+
+_RestoreError = ArchiveError | KafkaRefusedError | KafkaUnreachableError | UserError | WaitingError
 
 
 class ClusterRestores:
@@ -75,64 +87,95 @@ class ClusterRestores:
             await self._actions.withdraw_unused_key(cluster)
 
     async def add_restore(self, cluster: Cluster, status: MessagingClusterStatus) -> MessagingClusterStatus:
-        """Take the next steps of a cluster's restore. Returns its new ``status``, which isn't ready until the end."""
-        before = cluster.status.restore
-        was_open = before is None and cluster.status.cluster_id == status.cluster_id
-        if before is not None and before.kafka_id not in (None, status.cluster_id):
-            before = None
-        ready = next(one for one in status.conditions if one.type == ConditionType.READY)
-        is_ready, reason, stalled = ready.status == "True", Reason.RESTORING, False
-        can_ask = status.cluster_id is not None and ready.reason not in _NO_KAFKA
-        state, wish = find_state_in_status(before), find_restore_wish(cluster.spec)
-        if (action := next_restore_action(state, wish)) is RestoreAction.KEEP_STATUS:
+        """Take the next steps of a cluster's restore, and add the result to the ``status`` of this reconciliation.
+
+        The cluster isn't reported as ready until the restore has ended.
+        """
+        previous = _find_previous_restore(cluster, status)
+        state, wish = find_state_in_status(previous), find_restore_wish(cluster.spec)
+        action = next_restore_action(state, wish)
+        if action is RestoreAction.KEEP_STATUS:
             self._actions.forget(cluster.key)
-            status = status.model_copy(update={"restore": before})
-            is_shown = is_ready and wish is RestoreWish.RESTORE
-            return self._show(cluster, status, reason, stalled=False) if is_shown else status
-        if action is RestoreAction.LOOK_FOR_UNFINISHED:
+            if wish is RestoreWish.NONE:
+                return status.model_copy(update={"restore": previous})
+            outcome = _RestoreOutcome(previous)
+        elif action is RestoreAction.LOOK_FOR_UNFINISHED:
             self._actions.forget(cluster.key)
-            forgotten = before if before and before.archive_id and not before.kafka_id else None
-            if can_ask and self._whole.get(cluster.key) != (cluster.uid, status.cluster_id):
-                with suppress(KafkaError, UserError, WaitingError):  # the next pass asks again
-                    forgotten = await self._find_forgotten_restore(cluster, status.cluster_id)
-            status = status.model_copy(update={"restore": forgotten})
-            return self._show(cluster, status, Reason.RESTORE_BLOCKED, stalled=True) if is_ready else status
-        self._whole.pop(cluster.key, None)
-        # Until Sluice has looked into a Kafka that was open, it stays open.
-        restore = before or (
-            None if was_open else RestoreStatus(phase=RestorePhase.PENDING, message="the restore waits for Kafka")
-        )
-        if status.cluster_id and can_ask:
-            cluster = replace(cluster, status=status.model_copy(update={"restore": before}))
-            try:
-                admin = await self._context.clusters.admin_of(cluster.key)
-                current = RestorePass(self._context, cluster, admin, status.cluster_id, is_ready, was_open)
-                restore, stalled = await self._actions.advance(current, state)
-                reason = Reason.RESTORE_BLOCKED if stalled else reason
-            except ChangedError:
-                raise
-            except (ArchiveError, KafkaRefusedError, KafkaUnreachableError, UserError, WaitingError) as error:
-                reason, message = _explain_error(error)
-                stalled = isinstance(error, UserError | KafkaRefusedError | ArchiveError) and reason not in _PASSING
-                record = self._actions.forget_record(cluster.key)
-                has_begun = record is not None or (before is not None and before.phase is RestorePhase.RUNNING)
-                if has_begun and reason is not Reason.WORKERS_NOT_STARTED:  # else the next pass would create it again
-                    await self._actions.withdraw_unused_key(cluster)
-                if record is not None and (before is None or before.phase is not RestorePhase.RUNNING):
-                    restore = record.status
-                if record is not None and (stalled or reason in _PASSING):
-                    message = f"{message.rstrip('.')}. {_WAYS_OUT}"
-                restore = restore and report_interruption(restore, message)
-                if restore is not None and isinstance(error, ArchiveError) and error.blocking_object:
-                    restore = restore.model_copy(update={"missing": [error.blocking_object]})
+            unfinished = await self._look_for_unfinished(cluster, status, previous)
+            outcome = _RestoreOutcome(unfinished, Reason.RESTORE_BLOCKED, stalled=True)
         else:
+            self._whole.pop(cluster.key, None)
+            outcome = await self._advance(cluster, status, previous, state)
+            self._publish_new_phase(cluster, previous, outcome.restore)
+        status = status.model_copy(update={"restore": outcome.restore})
+        # If the cluster has a problem of its own, its conditions keep reporting that problem.
+        return self._show(cluster, status, outcome.reason, stalled=outcome.stalled) if _is_ready(status) else status
+
+    async def _advance(
+        self, cluster: Cluster, status: MessagingClusterStatus, previous: RestoreStatus | None, state: RestoreState
+    ) -> _RestoreOutcome:
+        """Run the restore's steps, if Kafka is there."""
+        # The cluster has already had a status without a restore, so its Topics and Users may be using this Kafka.
+        was_open = cluster.status.restore is None and cluster.status.cluster_id == status.cluster_id
+        # Any status of a restore makes those objects wait. They aren't stopped before Sluice has looked into Kafka.
+        unchanged = previous
+        if previous is None and not was_open:
+            unchanged = RestoreStatus(phase=RestorePhase.PENDING, message="the restore waits for Kafka")
+        if not status.cluster_id or not _has_kafka(status):
             await self.withdraw_unused_key(cluster)
-        if restore is not None and restore.phase is not (before and before.phase):
-            is_bad = restore.phase in (RestorePhase.REFUSED, RestorePhase.ABANDONED)
-            message = f"restore: {restore.phase.value}: {restore.message}"
-            self._context.events.publish(cluster, "Warning" if is_bad else "Normal", Reason.RESTORING, message)
-        status = status.model_copy(update={"restore": restore})
-        return self._show(cluster, status, reason, stalled=stalled) if is_ready else status
+            return _RestoreOutcome(unchanged)
+        cluster = replace(cluster, status=status.model_copy(update={"restore": previous}))
+        try:
+            admin = await self._context.clusters.admin_of(cluster.key)
+            current = RestorePass(self._context, cluster, admin, status.cluster_id, _is_ready(status), was_open)
+            restore, stalled = await self._actions.advance(current, state)
+        except ChangedError:
+            raise
+        except (ArchiveError, KafkaRefusedError, KafkaUnreachableError, UserError, WaitingError) as error:
+            return await self._handle_interruption(cluster, unchanged, error)
+        return _RestoreOutcome(restore, Reason.RESTORE_BLOCKED if stalled else Reason.RESTORING, stalled)
+
+    async def _handle_interruption(
+        self, cluster: Cluster, restore: RestoreStatus | None, error: _RestoreError
+    ) -> _RestoreOutcome:
+        """Add the error of a step to ``restore``, and withdraw the root key if no worker uses it."""
+        reason, message = _explain_error(error)
+        stalled = isinstance(error, UserError | KafkaRefusedError | ArchiveError) and reason not in _PASSING
+        record = self._actions.forget_record(cluster.key)
+        was_running = restore is not None and restore.phase is RestorePhase.RUNNING
+        # Workers that have yet to start keep the key, because the next reconciliation would only create it again.
+        if (record is not None or was_running) and reason is not Reason.WORKERS_NOT_STARTED:
+            await self._actions.withdraw_unused_key(cluster)
+        if record is not None:
+            if not was_running:  # the status is behind the record in Kafka
+                restore = record.status
+            if stalled or reason in _PASSING:
+                message = f"{message.rstrip('.')}. {_WAYS_OUT}"
+        if restore is not None:
+            restore = report_interruption(restore, message)
+            if isinstance(error, ArchiveError) and error.blocking_object:
+                restore = restore.model_copy(update={"missing": [error.blocking_object]})
+        return _RestoreOutcome(restore, reason, stalled)
+
+    def _publish_new_phase(
+        self, cluster: Cluster, previous: RestoreStatus | None, restore: RestoreStatus | None
+    ) -> None:
+        if restore is None or (previous is not None and previous.phase is restore.phase):
+            return
+        is_bad = restore.phase in (RestorePhase.REFUSED, RestorePhase.ABANDONED)
+        message = f"restore: {restore.phase.value}: {restore.message}"
+        self._context.events.publish(cluster, "Warning" if is_bad else "Normal", Reason.RESTORING, message)
+
+    async def _look_for_unfinished(
+        self, cluster: Cluster, status: MessagingClusterStatus, previous: RestoreStatus | None
+    ) -> RestoreStatus | None:
+        """For a cluster without ``restoreFrom``, return the status of a restore that is unfinished in its Kafka."""
+        is_known_whole = self._whole.get(cluster.key) == (cluster.uid, status.cluster_id)
+        if _has_kafka(status) and not is_known_whole:
+            with suppress(KafkaError, UserError, WaitingError):  # the next reconciliation tries again
+                return await self._find_forgotten_restore(cluster, status.cluster_id)
+        # Keep an earlier result of `_find_forgotten_restore`, which has an archive id but no Kafka id.
+        return previous if previous and previous.archive_id and not previous.kafka_id else None
 
     async def _find_forgotten_restore(self, cluster: Cluster, kafka_id: str | None) -> RestoreStatus | None:
         """The status for an unfinished restore that another object has begun, and may still be running.
@@ -174,9 +217,26 @@ class ClusterRestores:
         return status.model_copy(update={"conditions": shown})
 
 
-def _explain_error(
-    error: ArchiveError | KafkaRefusedError | KafkaUnreachableError | UserError | WaitingError,
-) -> tuple[Reason, str]:
+def _find_previous_restore(cluster: Cluster, status: MessagingClusterStatus) -> RestoreStatus | None:
+    """Return the stored ``status.restore``, unless it is about another Kafka than the one in the new ``status``."""
+    previous = cluster.status.restore
+    return previous if previous is not None and previous.kafka_id in (None, status.cluster_id) else None
+
+
+def _get_ready_condition(status: MessagingClusterStatus) -> Condition:
+    return next(condition for condition in status.conditions if condition.type == ConditionType.READY)
+
+
+def _is_ready(status: MessagingClusterStatus) -> bool:
+    return _get_ready_condition(status).status == "True"
+
+
+def _has_kafka(status: MessagingClusterStatus) -> bool:
+    """Return whether Kafka answers requests. It may do so although the cluster isn't ready."""
+    return status.cluster_id is not None and _get_ready_condition(status).reason not in _NO_KAFKA
+
+
+def _explain_error(error: _RestoreError) -> tuple[Reason, str]:
     if isinstance(error, ArchiveError):
         return explain_archive_error(error)
     return Reason.KAFKA_UNREACHABLE if isinstance(error, KafkaUnreachableError) else error.reason, error.message

@@ -55,10 +55,17 @@ class RestorePass:
     def describe_workers(self, plan: RestorePlan) -> WorkerSet:
         """The workers, without a pod template. They commit their positions under the targets' names."""
         names, before = tuple(topic.name for topic in plan.topics), self.cluster.status.restore
-        side = WorkerCluster(ClusterReference(name=self.cluster.name), names, names)
+        cluster = WorkerCluster(ClusterReference(name=self.cluster.name), names, names)
         has_started = before is not None and before.percent is not None
         return WorkerSet(
-            RESTORE_WORKERS, self.cluster, [side], has_started, None, _BACKOFF_LIMIT, None, opens_archive=True
+            RESTORE_WORKERS,
+            owner=self.cluster,
+            clusters=[cluster],
+            has_started=has_started,
+            template=None,
+            backoff_limit=_BACKOFF_LIMIT,
+            quota=None,
+            opens_archive=True,
         )
 
     async def find_written(self, topics: Iterable[TopicDescription]) -> set[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from typing import Literal, TypeVar
 
 from sluice.api.base import ClusterReference
@@ -87,6 +87,7 @@ class WorkerSet:
     kind: WorkerKind
     owner: AnyResource
     clusters: Sequence[WorkerCluster]
+    _: KW_ONLY
     has_started: bool
     template: WorkerPodTemplate | None
     backoff_limit: int

@@ -44,7 +44,9 @@ def workers(world):
         WorkerKind("Topic", "replay", lambda one: str(one.key)),
         [WorkerCluster(owner.spec.cluster_ref, ())],
     )
-    return WorkerSet(kind, owner, clusters, True, None, 3, None, reads_archive=True)
+    return WorkerSet(
+        kind, owner, clusters, has_started=True, template=None, backoff_limit=3, quota=None, reads_archive=True
+    )
 
 
 @pytest.fixture
