@@ -1,7 +1,26 @@
 """The ledger: a compacted topic in the target cluster that records each replay's plan, stage and outcome.
 
-It outlives all Kubernetes objects. A ReplayJob that is applied again, or restored from a backup, learns here that it is
-done, or finds its frozen plan.
+A ReplayJob's status can't guarantee that a replay runs only once, because the object can be deleted and applied again,
+for example by a GitOps tool or from a backup. The ledger is stored with the copied records, and outlives all Kubernetes
+objects. An entry's key is derived from the ReplayJob's name and spec (`plan.replay.ledger_key`), so the new object
+finds out that its work is done, or continues with the same plan.
+
+A replay writes one record for each stage that it reaches, such as::
+
+    planned:shop/refill/v1/<hash>      the frozen plan
+    started:shop/refill/v1/<hash>      written after the start positions are committed, before any worker runs
+    completed:shop/refill/v1/<hash>    the final counts
+
+Each stage has its own record key, and readers use the highest stage, whatever the order of the records. A write that
+timed out, or that a previous operator sent, may arrive late. With a single key, a late ``planned`` would overwrite
+``completed``, and the replay would run again.
+
+The stage ``started`` gives a missing position its meaning. Before it, the operator can safely commit the start
+position. After it, the position has been lost, and starting over would copy records twice.
+
+Entries are kept forever, and an earlier release reads them after a rollback. Earlier releases ignore unknown fields at
+the top level of an entry, but reject them inside the plan. That is why `LedgerEntry.to_json` moves newer fields out of
+the plan, and why every new field has to be optional when it is read.
 """
 
 from __future__ import annotations
@@ -38,7 +57,7 @@ CONFIG: Final = ((_POLICY, "compact"), ("retention.ms", "-1"))
 _LONG: Final = 64 * 1024
 """Entries of at least this many characters are parsed in a thread."""
 _RULES: Final = "expressionRules"
-"""A field of the plan that is stored beside it, where all earlier releases ignore it after a rollback."""
+"""A field of the plan that is stored at the top level of an entry, where earlier releases ignore it."""
 _SCHEMA_FIELDS: Final = dict.fromkeys(
     ("schemaHash", "sourceSchemaHash", "targetSchemaHash", "targetPartitions", "residency")
 )
@@ -96,7 +115,7 @@ class LedgerEntry:
     likeness: ReplayHashes | None = None
     """Hashes for comparing this replay with other specs of the ReplayJob; None in entries of older releases."""
     positions: tuple[int, ...] = ()
-    """Final positions of a cancelled replay, in the order of the plan's partitions: positions expire in Kafka."""
+    """Final positions of a cancelled replay, in the order of the plan's partitions. The group's own offsets expire."""
     lasting: tuple[str, ...] | None = None
     """Warnings of the plan that stay true as long as its range is the same; None in entries of older releases."""
     consents: str | None = None
@@ -271,8 +290,11 @@ class Ledger:
     ) -> AsyncGenerator[KnownReplay | UnreadableEntry]:
         """Yield each replay whose key is ``wanted``, and whose ledger entry mentions one of these Kafka topic ids.
 
-        The ledger keeps all replays for ever. So a first scan finds the latest entry of each replay, and a second scan
-        parses only these, one at a time. Raises `KafkaUnreachableError` if the ledger can't be read.
+        The ledger can be too large to keep in memory, or to parse completely. So a first scan only notes a hash of each
+        replay's latest entry, and a second scan parses the entries with those hashes, one at a time.
+
+        Raises:
+            KafkaUnreachableError: the ledger can't be read, or an entry disappeared between the two scans.
         """
         highest, begun = await self._find_highest(topic_ids, wanted)
         if not highest:
@@ -301,7 +323,7 @@ class Ledger:
         async for record_key, text in self._read_texts():
             state, _, key = record_key.partition(":")
             if state in _RANKS and wanted(key):
-                if any(topic_id in text for topic_id in topic_ids):
+                if any(topic_id in text for topic_id in topic_ids):  # much cheaper than parsing the JSON
                     hashes.setdefault(key, {})[_RANKS[state]] = hash(text)
                 elif key in hashes:  # it was planned again, with other topics
                     hashes[key].pop(_RANKS[state], None)

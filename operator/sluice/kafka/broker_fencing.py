@@ -1,4 +1,8 @@
-"""A client of one controller's listener. It sends, on behalf of a dead node, the requests of a clean shutdown."""
+"""A client for a controller's listener, which sends requests in the name of a dead node.
+
+`sluice.plan.cluster.failover.broker_fencing` explains the purpose. The supervisor in the broker's image sends the same
+requests (``broker_image/supervisor/fencing.go``, which also explains why this doesn't use UnregisterBroker).
+"""
 
 from __future__ import annotations
 
@@ -98,7 +102,7 @@ class ControllerClient:
         request = BrokerHeartbeatRequest(
             broker_id=broker,
             broker_epoch=epoch,
-            current_metadata_offset=epoch,  # it had at least its registration
+            current_metadata_offset=epoch,  # the epoch is the offset of the registration, which the broker had read
             want_fence=True,
             want_shut_down=False,
         )
@@ -139,7 +143,7 @@ class ControllerClient:
         return int(result.leader_id), int(result.leader_epoch)
 
     async def _exchange(self, request: ApiMessage) -> Any:
-        if self._unanswered:  # a late answer would pass for that of this request
+        if self._unanswered:  # a late response would be mistaken for the response to this request
             raise KafkaUnreachableError(f"{self.address}: an earlier request has no answer")
         self._fence()
         self._on_request(request.name.removesuffix("Request"))

@@ -1,4 +1,27 @@
-"""A Kafka cluster as a worker's `BatchSink`: a transactional producer, whose positions are the offsets of a group."""
+"""Write a worker's batches to Kafka, with a transactional producer that also commits the positions.
+
+`worker.session` explains why this gives exactly-once delivery. Kafka provides the parts:
+
+- Each shard has a fixed transactional id. Starting a producer with that id fences the previous one, and aborts its open
+  transaction.
+- The positions are the offsets of a consumer group in the *target* cluster, so one transaction can contain both them
+  and the records.
+- Each batch has a sequence number for its partition, so Kafka rejects a batch that follows a lost one.
+
+Sluice implements the producer itself so that it can forward whole batches. It only rewrites their headers
+(`seal_batch`), whereas a client library would decompress, parse and compress every record.
+
+Batches wait in one `Outbox` for each source. `KafkaSink.send` adds their target partitions to the transaction, and then
+takes three steps for each connection: `_choose` picks the batches for a request, `_seal` assigns their sequence
+numbers, and `_transmit` sends the request without waiting. `_take_answer` handles the response later. It stores any
+failure in ``error``, which prevents the commit.
+
+A batch is only ever sent again in one case, in which Kafka guarantees that it wrote nothing (`_BUSY`). Every other
+failure ends the session.
+
+Comments here mention two protocols. With KIP-890 part 2 (Kafka 4), each transaction has its own producer epoch. With
+the older protocol, all transactions of a session share one epoch.
+"""
 
 from __future__ import annotations
 
@@ -45,16 +68,22 @@ from sluice.worker.source import SearchableSource
 log = logging.getLogger(__name__)
 
 _BUSY: Final = frozenset({CONCURRENT_TRANSACTIONS, 19})
-"""The former transaction isn't over yet. Brokers say NOT_ENOUGH_REPLICAS for it to clients without KIP-890 part 2, and
-to all if the coordinator can't be asked; like the error's own meaning it says that nothing was written."""
+"""The errors with which a broker rejects a batch while the previous transaction is still being completed.
+
+19 is NOT_ENOUGH_REPLICAS. Brokers return it instead of CONCURRENT_TRANSACTIONS to clients without KIP-890 part 2, and
+to all clients if they can't reach the coordinator. In each of its meanings, nothing was written.
+"""
 _BUSY_PAUSE: Final = 0.005
 _LONGEST_BUSY_PAUSE: Final = 0.1
 _MOST_DELAYS: Final = 200
-"""Most retries of a batch: some 20 s, well before the transaction's timeout would fence this producer."""
+"""So many retries of a batch take about 20 s, well below the transaction timeout that would fence this producer."""
 _CORRUPT: Final = 2
 _CONNECTIONS: Final = 3
-"""To each broker, which reads a connection's next request only when it has answered the last one. A partition keeps to
-one of them, and so its batches to their order."""
+"""The number of connections to each broker.
+
+A broker handles only one request of a connection at a time, so several connections are faster. Each partition always
+uses the same connection, which keeps its batches in order.
+"""
 _ABORT_SECONDS: Final = 5.0
 _CHECK_SECONDS: Final = 1.0
 _OTHERS_SECONDS: Final = 0.1
@@ -63,7 +92,7 @@ _IN_FLIGHT: Final = 5
 """Kafka checks the sequence of at most five batches of a partition in flight."""
 _FIRST_BYTES: Final = 1024 * 1024
 _GROWTH: Final = 4
-"""Quick, since each step is a round trip in which nothing else is on its way."""
+"""The factor by which a `SendWindow` grows. It is large, because a small window allows only one request in flight."""
 _SMALLEST_BYTES: Final = 16 * 1024
 _TOLERABLE_MS: Final = 1000
 _INVALID_RECORD: Final = 87
@@ -93,10 +122,11 @@ _REASONS: Final[dict[int, tuple[str, str]]] = {
 
 @dataclass(slots=True)
 class SendWindow:
-    """Limits size and number of Produce requests to a broker. The window grows while the broker doesn't throttle.
+    """Limits the size and number of Produce requests to a broker. It grows as long as the broker doesn't throttle.
 
-    A quota of Kafka's lets a request pass and stops reading for as long as it was too much: megabytes against a quota
-    of kilobytes are minutes, in which a transaction runs into its timeout, is copied again, and so on for ever.
+    Kafka enforces a quota by accepting a request, and then ignoring the connection until the average is within the
+    quota again. With a request of megabytes and a quota of kilobytes per second, that takes minutes. The transaction
+    would time out, and the worker would copy the same records again forever.
     """
 
     limit_bytes: int
@@ -136,9 +166,13 @@ class TargetPartition:
     sequence: int = 0
     in_flight: int = 0
     joined: bool = False
-    """Whether a batch of the open transaction was acknowledged: until then only one is sent, so that it can be sent
-    again when the coordinator still ends the transaction before."""
+    """Whether a batch of the open transaction has been acknowledged.
+
+    Until then only one batch is in flight. If the broker rejects it as `_BUSY`, it can be sent again without being
+    overtaken by the next one.
+    """
     added: bool = False
+    """Whether the partition has been added to the open transaction."""
     needs_keys: bool = False
 
 
@@ -160,7 +194,7 @@ class _Leader:
 
 @dataclass(slots=True)
 class _Sent:
-    """A Produce request: where it went, what is in it, and how often Kafka has put it off."""
+    """A Produce request: its connection, its batches, and how often Kafka has rejected it as `_BUSY`."""
 
     leader: _Leader
     version: int
@@ -179,7 +213,7 @@ class KafkaSink:
         rate: RateLimit,
         previous: ProducerIdentity = NOBODY,
     ) -> None:
-        """``previous`` is the `identity` of this process's former session."""
+        """``previous`` is the `identity` of this process's previous session."""
         self._cluster = cluster
         self._limits = assignment.limits
         self._compacted = assignment.compacted
@@ -194,7 +228,7 @@ class KafkaSink:
         self._queues: list[_Queue] = []
         self._leaders: list[_Leader] | None = None
         self._destinations: dict[tuple[str | uuid.UUID, int], TargetPartition] = {}
-        """Each by its topic's name and by its topic's id, since responses have either."""
+        """Each partition is listed by topic name and by topic id, since a response uses one or the other."""
         self._answer = asyncio.Event()
         self._in_flight = self._records_in_flight = self._transaction_bytes = 0
         self.contents: SearchableSource = KafkaSource(cluster)
@@ -221,10 +255,11 @@ class KafkaSink:
         self, topics: Iterable[tuple[str, str]], names: Sequence[TopicPartition]
     ) -> Mapping[TopicPartition, Position]:
         with as_session_errors():
-            # The order is what makes it exact: first nobody else can write or commit, then the position is read.
+            # Fence first, and read the positions afterwards. In the other order, the previous worker could commit
+            # in between, and this one would copy those records a second time.
             await run_concurrently(
                 self._transactions.start(),
-                self._cluster.coordinator(GROUP, self._transactions.group),  # who is asked for the position next
+                self._cluster.coordinator(GROUP, self._transactions.group),  # look it up early, to save time
                 self._cluster.load(topics),
             )
             positions = await self._transactions.positions(names)
@@ -247,10 +282,10 @@ class KafkaSink:
         return self._destinations[place]
 
     async def commit(self, positions: Mapping[TopicPartition, Position], check: Callable[[], None]) -> None:
-        """Positions go out while the last records may still be on their way.
+        """Add the positions to the transaction, wait for all batches, and commit.
 
-        That is exact all the same: positions are pending like records until the transaction ends, and it is committed
-        only after every record was acknowledged.
+        The positions are sent while the last batches may still be in flight, which saves a round trip. That is safe
+        because they remain pending until the commit, and the commit waits until every batch is acknowledged.
         """
         with as_session_errors():
             await self._transactions.commit_positions(
@@ -262,12 +297,13 @@ class KafkaSink:
         self._rate.end_transaction()
         self._others.note_commit()
         if self._rate.ceiling is not None:
-            self._queues.sort(key=lambda queue: queue[0] in self._served)  # the others have the next turn
+            # A transaction may not have room for every outbox, so those that were left out go first next time.
+            self._queues.sort(key=lambda queue: queue[0] in self._served)
         self._served.clear()
         for destination in self._destinations.values():
             destination.joined = destination.added = False
             if has_new_identity:
-                destination.sequence = 0
+                destination.sequence = 0  # sequence numbers restart with each producer epoch
 
     async def drain(self, check: Callable[[], None]) -> None:
         while True:
@@ -287,7 +323,7 @@ class KafkaSink:
         try:
             with as_session_errors():
                 async with asyncio.timeout(_ABORT_SECONDS):
-                    await self._await_answers()  # what arrives after the end could begin another transaction
+                    await self._await_answers()  # a batch that arrives after the abort could start a transaction
                     await self._transactions.abort()
         except (TimeoutError, DoubtError, ReplayError) as error:
             log.warning(
@@ -297,7 +333,11 @@ class KafkaSink:
             )
 
     async def settle(self) -> None:
-        """Without KIP-890 part 2 the next transaction has the same epoch; before 3.6 brokers don't ask if it began."""
+        """Wait for the requests in flight, so that a late batch can't become part of a later transaction.
+
+        This is only needed without KIP-890 part 2, where the next transaction has the same epoch. Brokers before Kafka
+        3.6 don't even check that a transaction has started.
+        """
         if not self._transactions.implicit:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_ABORT_SECONDS):
@@ -312,11 +352,12 @@ class KafkaSink:
         self._cluster.close()
 
     async def send(self, *, finish: bool = False) -> None:
-        if self._leaders is None:  # not before, since scans may take hours; meanwhile the first records are fetched
+        # Connect here rather than in `start`, because the scans that follow `start` can take hours.
+        if self._leaders is None:
             self._leaders = await self._connect_leaders()
         is_paced = self._rate.ceiling is not None and not finish
         if (is_paced and await self._waits_for_others()) or (not finish and self._rate.wait()):
-            return  # what takes part in a transaction begins it, and that would time out meanwhile
+            return  # adding a partition would start the transaction, which could time out during the wait
         joining = {
             destination
             for outbox, destinations in (self._list_next_turns() if is_paced else self._queues)
@@ -329,7 +370,8 @@ class KafkaSink:
                 await self._transactions.add(destination.place for destination in joining)
             for destination in joining:
                 destination.added = True
-        # What one broker gets may have been in the way of what another one can get.
+        # An outbox is sent in order, so a batch for one broker can block a batch for another. Repeat until no
+        # connection can take anything.
         while any(self._send_to(leader, finish=finish) for leader in self._leaders):
             pass
 
@@ -346,7 +388,10 @@ class KafkaSink:
         return True
 
     def _list_next_turns(self) -> list[_Queue]:
-        """The outboxes whose next batches fit into the transaction. Each partition that joins it gets a marker."""
+        """Return the outboxes whose next batches fit into the transaction under the rate's ceiling.
+
+        Only their partitions are added to the transaction, because Kafka writes a marker to every partition in it.
+        """
         turns: list[_Queue] = []
         planned = 0.0
         for outbox, destinations in self._queues:
@@ -395,9 +440,11 @@ class KafkaSink:
         return sent
 
     def _choose(self, leader: _Leader, *, finish: bool) -> list[_Chosen]:
-        """One batch for each target partition that may take one, up to the size of a request and the rate.
+        """Take the batches for one request: at most one for each target partition, within the size and rate limits.
 
-        A source's batches go in order. Those that the commit needs were admitted with the first of their set.
+        An outbox's batches are taken in order. With ``finish``, only the batches that the commit has to include are
+        taken (`Outbox.unfinished`). They don't wait for the rate, because a set of batches is admitted as a whole with
+        its first one.
         """
         chosen: list[_Chosen] = []
         taken: set[TargetPartition] = set()
@@ -435,7 +482,7 @@ class KafkaSink:
             if destination.needs_keys:
                 require_keys(p, batch, destination.place)
             if not destination.joined:
-                batch.load()  # it may have to be sent again
+                batch.load()  # keep it in memory, since it may have to be sent again
             p.counts += Counts(
                 checksum=seal_batch(batch.view, identity.producer_id, identity.epoch, destination.sequence)
             )
@@ -505,13 +552,13 @@ class KafkaSink:
         return acknowledged, again
 
     def _delay(self, sent: _Sent) -> None:
-        """Send the first batches of a transaction again in a moment: nothing came after them that could overtake."""
+        """Send batches again after a pause. They are the first of their transaction, so none can overtake them."""
 
         def again() -> None:
             self._in_flight -= 1
             self._transmit(sent)
 
-        self._in_flight += 1
+        self._in_flight += 1  # so that `drain` doesn't let the transaction commit during the pause
         pause = min(_BUSY_PAUSE * 1.5**sent.delays, _LONGEST_BUSY_PAUSE)
         asyncio.get_running_loop().call_later(pause, again)
 
@@ -542,7 +589,7 @@ def explain_refused_batch(code: int, message: str | None, place: TopicPartition,
 
 
 def require_keys(outbox: Outbox, batch: OutputBatch, place: TopicPartition) -> None:
-    """Refuse a batch with a keyless record for a compacted topic. Kafka doesn't during a RetentionHold.
+    """Reject a record without a key for a compacted topic. During a RetentionHold, Kafka doesn't check that.
 
     Raises:
         RefusedError: a record has no key.

@@ -1,7 +1,23 @@
-"""One attempt at a shard: fence predecessors, read the position, and copy in bounded transactions.
+"""The worker's copy loop, which writes each record of a replay to the target exactly once.
 
-A session never repairs itself. On any doubt it is abandoned as if the process had died, and the next one goes on from
-the committed position; what makes a SIGKILL safe makes everything else safe.
+A *shard* is the set of source partitions that one worker copies, and a *session* is one attempt to copy it. A
+*position* is the next offset to copy in a source partition. A session does this:
+
+1. It fences all earlier workers of the shard, so that they can't write or commit anything more.
+2. Only then does it read the committed positions, which can't change from now on.
+3. It copies records in transactions of limited size and duration. Each transaction contains both the records and the
+   new positions, so Kafka commits both or neither.
+
+For example, a worker commits position 100, writes the records up to 150, and is killed. Its successor's fencing aborts
+the open transaction. The successor reads position 100 and writes those records again. Consumers with
+``isolation.level=read_committed`` see them once.
+
+A session never tries to recover from a failure whose outcome is unknown, such as a timeout. It raises `DoubtError`, and
+`worker.process` starts a new session, exactly as if the process had been killed. So there is a single way to recover,
+and the tests that kill workers cover it. When you change this module, don't catch such an error and carry on: after a
+failed write, the positions in memory are ahead of what Kafka has.
+
+`worker.sink` defines what a session requires of the target, and `worker.kafka_sink` implements that for Kafka.
 """
 
 from __future__ import annotations
@@ -34,7 +50,7 @@ if TYPE_CHECKING:
     from sluice.worker.seen_keys import SeenKeys
 
 _RECOMMIT_SECONDS: Final = 600.0
-"""Positions expire from their own commit on, so that those that don't move are committed again from time to time."""
+"""Kafka expires an offset some time after its last commit, so unchanged positions are committed again this often."""
 _SHORTEST_WAIT: Final = 0.001
 _LONGEST_WAIT: Final = 1.0
 _STATUS_SECONDS: Final = 2.0
@@ -44,10 +60,10 @@ _CLOCKS_SECONDS: Final = 10.0
 
 
 class StatusSchedule:
-    """Schedule for committing unchanged positions again, to report the status that goes with them.
+    """Decides when to commit unchanged positions again, in order to report the worker's status.
 
-    Positions are a worker's only channel for its clocks' readings and for the reason it waits. That reason is
-    reported with the position of the first partition.
+    A worker has no access to Kubernetes. The metadata of its positions is its only way to report its clock readings and
+    the reason for a pause. That reason is stored with the position of the first partition.
     """
 
     def __init__(self, rate: RateLimit) -> None:
@@ -149,11 +165,11 @@ class Session:
         self._wake.set()
 
     async def run(self) -> bool:
-        """Copy to the end; False if stopped (or to be followed by another session) before.
+        """Copy the shard. Return True at its end, and False after `stop`, `renew` or a change of the rate's ceiling.
 
         Raises:
-            DoubtError: start another session.
-            ReplayError: it can't go on.
+            DoubtError: the outcome of a request is unknown, and the caller should start another session.
+            ReplayError: another session would fail in the same way.
         """
         try:
             await self._open()
@@ -162,7 +178,7 @@ class Session:
             try:
                 return await self._copy_while_fetching()
             except FencedError:
-                raise
+                raise  # the successor's fencing has already aborted this worker's transaction
             except ReplayError:
                 await self._sink.abandon()
                 raise
@@ -176,12 +192,14 @@ class Session:
     async def _open(self) -> None:
         shard = Shard(self._assignment, self._shard, self._seen_keys, self._rate.grain_ms)
         await run_concurrently(self._source.connect(), self._sink.connect())
-        # The source first: Kafka deletes a topic's positions with it, and the error is to name the cause.
+        # Open the source first. If its topic was deleted, Kafka has deleted the positions too, and the error should
+        # report the missing topic rather than the missing positions.
         await self._source.open((route.source, route.source_id) for route in self._assignment.routes)
         committed = await self._sink.open(shard.target_topics, shard.committed_as)
         self._rate.begin_session()
         if self._rate.ceiling is not None and self._assignment.list_sharing_shards(self._shard):
-            self._transaction_seconds = min(self._transaction_seconds, PORTION_SECONDS)  # the others wait for it
+            # The workers that share the target wait for each other's transactions, so keep these short.
+            self._transaction_seconds = min(self._transaction_seconds, PORTION_SECONDS)
         self.partitions += shard.partitions(committed, self._rate.ceiling)
         for partition in self.partitions:
             self._add_target_reads(partition)
@@ -192,7 +210,8 @@ class Session:
         await self._sink.start([*self.partitions, *dead_letters], self._note_written)
         watch = ScanCallbacks(lambda: not self._leaving, self._on_progress)
         if self._seen_keys is not None:
-            # What was committed before is in the target now, and its producers are known from the positions.
+            # This has to follow the fencing. Only then does the target contain everything that earlier workers have
+            # committed, and the positions list their producer ids.
             await self._seen_keys.learn(self._source, self._sink.contents, self.partitions, watch)
         if self._pointers is not None:
             await self._pointers.learn(self._source, self.partitions, watch)
@@ -230,9 +249,10 @@ class Session:
             if self._spans is not None and self._transaction_start is None:
                 self._spans.prepare(lambda: self.counts)
             self._check()
-            self._wake.clear()
+            self._wake.clear()  # before looking at the state, so that no change from here on is missed
             finished = all(p.done for p in self.partitions)
-            # What retention has overtaken is lost; what was fetched before isn't, if it is written now.
+            # If retention has deleted a part of the range, first write and commit the records that were already
+            # fetched. They exist nowhere else.
             spent = self._lost is not None and not any(p.queue for p in self.partitions)
             leaving = self._leaving or self._rate.has_new_ceiling
             closing = leaving or finished or spent or self._commit_due()
@@ -284,7 +304,7 @@ class Session:
 
     async def _commit(self, *, ending: bool) -> None:
         await self._finish_open()
-        if self._assignment.bookmarks:  # positions have to say where the last records went
+        if self._assignment.bookmarks:  # they include offsets in the target, which only Kafka's responses provide
             await self._sink.drain(self._check)
         recommit = self._recommit_due()
         has_new_note = any(p.note != p.reported_note for p in self.partitions)  # a restore's scan moves no position
@@ -312,12 +332,16 @@ class Session:
             self._spans.send_commit(began, lambda: self.counts)
 
     async def _finish_open(self) -> None:
-        """Finish the partly sent sets of routed batches, since a position can't lie within such a set."""
+        """Send the rest of each set of batches that is only partly sent.
+
+        Routing splits a range of source records into one batch for each target partition. A position can only be before
+        or after the whole range, so all of these batches have to be in the same transaction.
+        """
         while any(p.open for p in self.partitions):
             self._wake.clear()
             self._check()
             if self._lost is not None and any(p.open and not p.queue for p in self.partitions):
-                raise self._lost  # the rest of them won't come any more
+                raise self._lost  # the rest of the set will never arrive
             await self._sink.send(finish=True)
             if any(p.open for p in self.partitions):
                 await self._wait(_LONGEST_WAIT)
@@ -344,8 +368,8 @@ class Session:
         waits_for_rate = self._rate.wait() > 0
         if waits_for_rate or all(p.done or p.waits for p in self.partitions):
             self._moved = time.monotonic()
-            # A session first waits for what the former one has tried to write. If that counted as progress, a worker
-            # whose writes all fail would never give up.
+            # A new session starts by waiting for the rate that the previous session's writes have used up. If that
+            # counted as progress, a worker whose writes all fail would never give up.
             if not waits_for_rate or self._has_advanced or self._rate.pause():
                 self._on_progress()
         idle = time.monotonic() - self._moved

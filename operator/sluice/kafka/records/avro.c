@@ -1,19 +1,34 @@
-/* Runs a plan over Avro values (https://avro.apache.org/docs/1.12.0/specification/#binary-encoding): validates them, and
- * writes them in another schema. schema/avro_plan.py lays the plan out, which is trusted. The values are not:
- * nothing is read or written before its length is compared with what is there. */
+/* Validates Avro values, and converts them to another schema, without building Python objects. The encoding is
+ * specified at https://avro.apache.org/docs/1.12.0/specification/#binary-encoding.
+ *
+ * This file knows nothing about schemas. It is an interpreter for a plan, which schema/avro_resolution.py derives from
+ * two schemas and schema/avro_plan.py lays out as an array of 64-bit words. Each step of a plan reads a part of the
+ * value, checks it, and may write it. For example, this plan converts a record {id: int, note: string} to a schema in
+ * which id is a double, note is removed, and a new field has a default:
+ *
+ *     SEQUENCE
+ *         NUMBER    output AS_DOUBLE
+ *         TEXT      output NOTHING, size PREFIXED
+ *         CONSTANT  the encoded default
+ *
+ * The plan is trusted, but the values come from any producer. So every length is checked before it is used, and the
+ * depth, the work and the output for one value are limited. Inside this file, functions return 0 on success and a
+ * positive error otherwise, which TRY passes on. The two exported functions return errors as negative numbers.
+ *
+ * avro_plan.py repeats the operations, outputs and error codes below, so change both files together. */
 
 #include <stdint.h>
 #include <string.h>
 
-/* A step is these words, then the offsets of its COUNT children in the plan, then its data. */
+/* A step consists of the first four of these words, the offsets of its COUNT children in the plan, and its data. */
 enum { OP, SIZE, OUTPUT, COUNT, CHILDREN };
 
 enum {
     SEQUENCE, /* runs its children */
-    REORDER,  /* the same, and then sorts their output: the data has the indexes of SIZE children */
-    SWITCH,   /* reads an index of up to SIZE bytes, and runs that child */
-    BLOCKS,   /* an array or map, whose child reads an item. Unless SIZE is PREFIXED, items are any SIZE bytes */
-    NUMBER,   /* of up to SIZE bytes; its children are checks */
+    REORDER,  /* the same, and then reorders their output; the data lists SIZE children in the new order */
+    SWITCH,   /* a union or enum: reads an index of up to SIZE bytes, and runs that child */
+    BLOCKS,   /* an array or map. If SIZE is PREFIXED, its child reads each item; otherwise skips SIZE bytes each */
+    NUMBER,   /* a varint of up to SIZE bytes (5 for an int, 10 for a long); its children are checks */
     BOOLEAN,
     TEXT,     /* SIZE bytes, or PREFIXED by their length, or the REST of the value; its children are checks */
     CONSTANT, /* writes SIZE bytes of data */
@@ -24,13 +39,16 @@ enum {
     DIGITS,   /* checks a decimal: the data has the largest and the smallest one, of SIZE bytes each */
     RESCALE,  /* as NUMBER, but writes it in another unit: the data has a factor and a divisor. Nothing is rounded */
 };
+/* The OUTPUT of a step: how it writes what it has read. */
 enum { NOTHING, SAME, WITH_LENGTH, AS_FLOAT, AS_DOUBLE };
 enum { PREFIXED = -1, REST = -2 };
 
-/* A misfit is -(the step's offset * CODES + one of these). */
+/* An error (a "misfit") is the step's offset * CODES + one of these, so that Python can report the field. The codes up
+ * to GROWN are about the whole value, and have no offset. NO_ROOM asks the caller to retry with a larger buffer. */
 enum { NO_ROOM = 1, SHORT, LONG, DEEP, PARTS, GROWN, CUT_OFF, LARGE, NEGATIVE, BLOCK, REFUSED, CODES = 16 };
 
-/* Limits for one value. Items without bytes, and defaults, let a few bytes stand for any amount of work and output. */
+/* Limits for one value. Its size alone limits nothing: a few bytes can declare an array of billions of nulls, which
+ * take no space, or of empty records, each of which is filled with defaults. */
 enum { DEEPEST = 2000, MARKS = 16384, STEPS = 4000000, STEPS_PER_BYTE = 64, GROWTH = 16 << 20, GROWTH_PER_BYTE = 16 };
 
 typedef struct {
@@ -38,7 +56,7 @@ typedef struct {
     const uint8_t *at, *end;
     uint8_t *out, *full;
     int64_t steps, marked;
-    uint8_t *marks[MARKS]; /* where the output of each child begins, for the steps REORDER that are running */
+    uint8_t *marks[MARKS]; /* a stack: where each child's output starts, for the REORDER steps that are running */
 } state;
 
 #define TRY(call) do { int64_t failed = (call); if (failed) return failed; } while (0)
@@ -54,6 +72,7 @@ static inline int64_t read_number(state *s, const int64_t *step, int64_t longest
         value |= (uint64_t)(byte & 0x7F) << 7 * count;
         if (byte < 0x80) {
             *found = (int64_t)(value >> 1) ^ -(int64_t)(value & 1);
+            /* The last possible byte has room for more bits than the type: an int uses 4 of them, and a long 1. */
             return count + 1 == longest && byte >> (longest == 5 ? 4 : 1) ? MISFIT(step, LARGE) : 0;
         }
     }
@@ -82,7 +101,7 @@ static inline int64_t put_number(state *s, int64_t number)
 static int is_utf8(const uint8_t *at, const uint8_t *end)
 {
     while (at < end) {
-        uint64_t eight;
+        uint64_t eight; /* most text is ASCII, which is skipped eight bytes at a time */
         if (end - at >= 8 && (memcpy(&eight, at, 8), !(eight & 0x8080808080808080))) {
             at += 8;
             continue;
@@ -97,6 +116,7 @@ static int is_utf8(const uint8_t *at, const uint8_t *end)
         for (point &= 0x3F >> more; more--; point = point << 6 | (*at++ & 0x3F))
             if (*at >> 6 != 2)
                 return 0;
+        /* Overlong encodings and surrogates are invalid too. */
         if (point < least || point > 0x10FFFF || (point >= 0xD800 && point <= 0xDFFF))
             return 0;
     }
@@ -113,7 +133,8 @@ static int is_uuid(const uint8_t *at, int64_t size)
     return size == 36;
 }
 
-/* Compares a number in two's complement with the bound of its sign. The shorter one is extended by that sign. */
+/* Returns whether a decimal fits its precision. The decimal and both bounds are big-endian two's complement numbers.
+ * A negative decimal is compared with the lower bound, and any other with the upper. The shorter is sign-extended. */
 static int has_digits(const uint8_t *at, int64_t size, const uint8_t *bounds, int64_t width)
 {
     if (!size)
@@ -128,7 +149,7 @@ static int has_digits(const uint8_t *at, int64_t size, const uint8_t *bounds, in
     return 1;
 }
 
-/* Runs a step's checks on a number, or on so many bytes. */
+/* Runs a step's checks. `number` is the value of a NUMBER, or the length of the TEXT that starts at `at`. */
 static inline int64_t run_checks(state *s, const int64_t *step, const uint8_t *at, int64_t number)
 {
     for (int64_t child = 0; child < step[COUNT]; child++) {
@@ -176,7 +197,7 @@ static inline int64_t run_text(state *s, const int64_t *step)
     const uint8_t *begin = s->at;
     s->at += size;
     TRY(run_checks(s, step, begin, size));
-    if (step[OUTPUT] == AS_DOUBLE) {
+    if (step[OUTPUT] == AS_DOUBLE) { /* a float, which is read as a TEXT of four bytes */
         float single;
         memcpy(&single, begin, 4);
         return put(s, &(double){single}, 8);
@@ -188,12 +209,14 @@ static inline int64_t run_text(state *s, const int64_t *step)
 
 static int64_t run(state *s, int64_t offset, int levels);
 
+/* An array or map is a series of blocks, and ends with an empty one. Each block starts with its number of items. If
+ * that number is negative, the block's size in bytes follows. The output omits the size, which may change. */
 static int64_t run_blocks(state *s, const int64_t *step, int levels)
 {
     for (int64_t count = 1, length = 0; count;) {
         TRY(read_number(s, step, 10, &count));
         int has_length = count < 0;
-        if (count == INT64_MIN)
+        if (count == INT64_MIN) /* it can't be negated */
             return MISFIT(step, LARGE);
         if (has_length) {
             count = -count;
@@ -215,6 +238,8 @@ static int64_t run_blocks(state *s, const int64_t *step, int levels)
     return 0;
 }
 
+/* Fields have to be read in the old schema's order, but written in the new one's. So this writes them as they come,
+ * appends them a second time in the right order, and moves that second copy over the first. */
 static int64_t run_reorder(state *s, const int64_t *step, int levels)
 {
     int64_t count = step[COUNT];
@@ -230,7 +255,7 @@ static int64_t run_reorder(state *s, const int64_t *step, int levels)
     for (const int64_t *order = step + CHILDREN + count, *last = order + step[SIZE]; order < last; order++)
         TRY(put(s, marks[*order], marks[*order + 1] - marks[*order]));
     memcpy(marks[0], marks[count], marks[count] - marks[0]);
-    s->steps -= (marks[count] - marks[0]) / 64;
+    s->steps -= (marks[count] - marks[0]) / 64; /* nested records copy the same bytes again at every level */
     s->out = marks[count];
     s->marked -= count + 1;
     return 0;
@@ -275,7 +300,7 @@ static int64_t run(state *s, int64_t offset, int levels)
 int64_t avro_one(const int64_t *plan, const uint8_t *value, int64_t size, uint8_t *out, int64_t room)
 {
     int64_t most = GROWTH + GROWTH_PER_BYTE * size;
-    state s; /* without an initializer, which would clear the marks */
+    state s; /* no initializer, because clearing the 128 KiB of marks for every value would be slow */
     s.plan = plan, s.at = value, s.end = value + size, s.out = out, s.full = out + (room < most ? room : most);
     s.steps = STEPS + STEPS_PER_BYTE * size, s.marked = 0;
     int64_t failed = run(&s, 0, DEEPEST);
@@ -284,8 +309,9 @@ int64_t avro_one(const int64_t *plan, const uint8_t *value, int64_t size, uint8_
     return s.at == s.end ? s.out - out : -LONG;
 }
 
-/* Writes `prefix` and the output of each value to `out`. `results` gets the size of both, or a misfit, for which nothing
- * is written. Returns how many values are done: fewer than `count` if there is no room for the next. */
+/* Runs the plan over many values, and writes `prefix` and the output of each to `out`. For each value, `results`
+ * receives the size of both together, or a misfit, in which case nothing is written. Returns the number of values
+ * processed, which is less than `count` if `out` is full. */
 int64_t avro_many(const int64_t *plan, int64_t count, const uint8_t *const *values, const int64_t *sizes,
                   const uint8_t *prefix, int64_t prefix_size, uint8_t *out, int64_t room, int64_t *results)
 {

@@ -1,32 +1,50 @@
-/* Batches and records of message format v2 (KIP-98), many at once: where their parts are, and new ones made of parts.
- * Lengths and places come from others' data: nothing is read or added before it is compared with what is there. */
+/* Parses and builds Kafka's record batches (message format v2, KIP-98). It is written in C because parsing each record
+ * in Python would cost more than everything else that a replay does with it. codec.py, compiled.py and sieve.py call
+ * it through ctypes, and setup.py builds it.
+ *
+ * Parsing copies no keys or values. It fills columns: arrays with one number for each record, such as the position of
+ * its key. Python then filters whole columns with numpy, and `pack` builds new records from the selected byte ranges.
+ *
+ * A batch starts with a header of 61 bytes, in big-endian. These are the positions of the fields that are read here:
+ *
+ *      0 base offset    8 length of the rest    16 format version    17 CRC-32C of the bytes from 21 on
+ *     21 attributes    23 last offset delta     27 base timestamp    35 max timestamp    57 number of records
+ *
+ * A record consists of its length, one byte of attributes, a timestamp delta, an offset delta, the key, the value, the
+ * number of headers, and the headers. Its numbers are zigzag varints. The key and the value start with their length.
+ *
+ * Any producer can write any bytes, so every length from the data is checked before it is used. Compare it with the
+ * remaining size (`length > stop - at`), because adding it to a pointer first could overflow. In contrast, addresses
+ * and output buffers from Python are trusted: nothing here allocates memory or checks that an output has room. */
 
 #define _GNU_SOURCE /* memmem */
 #include <stdint.h>
 #include <string.h>
 #if defined(__x86_64__)
 #include <nmmintrin.h>
-#define WITH_CRC __attribute__((target("sse4.2,crc32"))) /* every such processor since 2008 */
+#define WITH_CRC __attribute__((target("sse4.2,crc32"))) /* available since 2008 */
 #define CRC_8 _mm_crc32_u64
 #define CRC_1 _mm_crc32_u8
 #else
 #include <arm_acle.h>
-#define WITH_CRC __attribute__((target("+crc"))) /* every one of ARMv8.1 */
+#define WITH_CRC __attribute__((target("+crc"))) /* required since ARMv8.1 */
 #define CRC_8 __crc32cd
 #define CRC_1 __crc32cb
 #endif
 
-/* What is told of each batch; `BATCH_COLUMNS` in codec.py has the same names in the same order. */
+/* The columns for batches. Keep them in the same order as `BATCH_COLUMNS` in codec.py. */
 enum { BEGIN, BATCH_END, BASE_OFFSET, BATCH_ATTRIBUTES, LAST_DELTA, BASE_TIME, MAX_TIME, RECORDS, BATCH_COLUMNS };
 
-/* What is told of each record, likewise: `COLUMNS`. */
+/* The columns for records. Keep them in the same order as `COLUMNS` in codec.py. CONTENT is the position of the key's
+ * length, from which on a record can be copied unchanged. COUNT is the number of headers, and COUNT_AT its position. */
 enum {
     ATTRIBUTES, OFFSET, TIMESTAMP, CONTENT, KEY, KEY_SIZE, VALUE, VALUE_SIZE, COUNT_AT, COUNT, HEADERS_AT, END, COLUMNS
 };
 
+/* One row of the array that `index_records` in codec.py passes in, so the order of the fields matters. */
 typedef struct {
     int64_t records, size, last_offset_delta, base_offset, base_timestamp;
-    int64_t append_timestamp; /* of all its records, if the broker set it; else -1 */
+    int64_t append_timestamp; /* with LogAppendTime, the timestamp of all its records; otherwise -1 */
 } batch;
 
 static uint64_t big(const uint8_t *at, int bytes)
@@ -49,8 +67,9 @@ WITH_CRC static uint32_t crc32c(const uint8_t *at, const uint8_t *end)
     return ~(uint32_t)crc;
 }
 
-/* Fills `columns`, one behind the other, each with room for `rows` numbers, with the whole batches in `data`; one that
- * is cut off at the end is left out. Returns how many there are; -1: one is damaged, or of an older format. */
+/* Parses the batch headers in `data` into `columns`, which are consecutive arrays of `rows` numbers each. Returns the
+ * number of batches, or -1 if one is damaged or has an older format. An incomplete last batch is ignored, because
+ * Kafka cuts a Fetch response off at its size limit. */
 int64_t batches(const uint8_t *data, int64_t size, int64_t rows, int64_t *columns)
 {
     int64_t found = 0, begin = 0;
@@ -61,6 +80,7 @@ int64_t batches(const uint8_t *data, int64_t size, int64_t rows, int64_t *column
             break;
         if (length < 61 - 12)
             return -1;
+        /* Compaction can leave fewer records than the batch has offsets, but there are never more. */
         int64_t delta = (int32_t)big(at + 23, 4), records = (int32_t)big(at + 57, 4);
         if (at[16] != 2 || records < 0 || delta < 0 || records > delta + 1 || crc32c(at + 21, data + end) != big(at + 17, 4))
             return -1;
@@ -76,7 +96,7 @@ int64_t batches(const uint8_t *data, int64_t size, int64_t rows, int64_t *column
     return found;
 }
 
-/* Reads a zigzag varint before `end` and returns what follows it; NULL: it isn't whole, or has no end. */
+/* Reads a zigzag varint. Returns the position after it, or NULL if it is cut off at `end` or is too long. */
 static const uint8_t *number(const uint8_t *at, const uint8_t *end, int64_t *found)
 {
     uint64_t value = 0;
@@ -91,7 +111,7 @@ static const uint8_t *number(const uint8_t *at, const uint8_t *end, int64_t *fou
     return NULL;
 }
 
-/* A field behind its length, which is -1 for none. */
+/* Reads a key or value, whose length is -1 for null. Returns the position after it, or NULL if it doesn't fit. */
 static const uint8_t *field(const uint8_t *at, const uint8_t *end, const uint8_t **begin, int64_t *size)
 {
     if (!(at = number(at, end, size)) || *size < -1 || *size > end - at)
@@ -100,6 +120,7 @@ static const uint8_t *field(const uint8_t *at, const uint8_t *end, const uint8_t
     return *size > 0 ? at + *size : at;
 }
 
+/* Parses the record at `*next`, and appends it to the columns `to`. Returns 0 if it is malformed. */
 static int record(const uint8_t *data, const uint8_t **next, const uint8_t *stop, const batch *of, int64_t **to)
 {
     const uint8_t *at = *next, *end, *content, *key, *value, *count_at;
@@ -117,6 +138,7 @@ static int record(const uint8_t *data, const uint8_t **next, const uint8_t *stop
     if (!(at = number(at, end, &count)) || count < 0 || count > end - at)
         return 0;
     *to[OFFSET]++ = of->base_offset + delta;
+    /* The sum is unsigned because a producer can make it overflow, which is undefined for signed numbers. */
     *to[TIMESTAMP]++ = of->append_timestamp >= 0 ? of->append_timestamp
                                                  : (int64_t)((uint64_t)of->base_timestamp + (uint64_t)time);
     *to[CONTENT]++ = content - data;
@@ -132,8 +154,8 @@ static int record(const uint8_t *data, const uint8_t **next, const uint8_t *stop
     return 1;
 }
 
-/* Fills `columns`, one behind the other, each with a number for each of the `rows` records of all batches. Returns -1,
- * or the first batch that isn't as many whole records as it says. */
+/* Parses the uncompressed records of several batches into `columns`, which are consecutive arrays of `rows` numbers
+ * each. Returns -1 on success, and otherwise the index of the first batch whose records don't match its header. */
 int64_t scan(const uint8_t *data, int64_t batches, const batch *of, int64_t rows, int64_t *columns)
 {
     int64_t *to[COLUMNS];
@@ -151,8 +173,9 @@ int64_t scan(const uint8_t *data, int64_t batches, const batch *of, int64_t rows
     return -1;
 }
 
-/* Finds the earliest and the latest timestamp of a batch's records, as differences from the batch's own: `found` gets
- * both. Returns whether `data` is so many whole records. Of each only the beginning is read. */
+/* Stores the lowest and the highest timestamp delta of a batch's records in `found`. The batch header only has the
+ * first and the highest timestamp, and the first isn't always the lowest. Returns whether `data` consists of exactly
+ * `records` records. */
 int64_t time_span(const uint8_t *data, int64_t size, int64_t records, int64_t *found)
 {
     const uint8_t *at = data, *stop = data + size;
@@ -171,8 +194,9 @@ int64_t time_span(const uint8_t *data, int64_t size, int64_t records, int64_t *f
 
 enum { MOST_NEEDLES = 8, BLOCK = 128 };
 
-/* Where a needle first begins, or `stop`. Compilers make vector instructions of the inner loop, which passes a block
- * by four bytes of the needle, several times as fast as memmem. */
+/* Returns the first occurrence of a needle, or `stop`. The inner loop compares four bytes of the needle at every
+ * position of a block, and memmem only runs if they all match somewhere. That is several times as fast as memmem alone
+ * because compilers vectorize the loop. Keep it free of branches (`&`, not `&&`) so that they can. */
 static const uint8_t *find(const uint8_t *at, const uint8_t *stop, const uint8_t *needle, int64_t size)
 {
     const int64_t last = size - 1, early = size / 3, late = 2 * size / 3;
@@ -188,8 +212,12 @@ static const uint8_t *find(const uint8_t *at, const uint8_t *stop, const uint8_t
     return (found = memmem(at, (size_t)(stop - at), needle, (size_t)size)) ? found : stop;
 }
 
-/* Copies the records of a batch in which one of `count` needles begins. `amount` has the number and the bytes of all
- * records, and gets those of the copied ones. Returns 0 if a needle is there, and `data` isn't so many whole records. */
+/* Copies to `to` each record in which one of `count` needles starts, so that a search only has to parse those. The
+ * needles are searched for in the whole batch, and a batch without a match isn't split into records at all. A match
+ * may lie in any part of a record, so the caller still has to apply its real filter.
+ *
+ * `amount` holds the number of records and their size in bytes: of `data` on entry, and of `to` on return. Returns 0 if
+ * there is a match but the records are malformed. */
 int sift(const uint8_t *data, int64_t *amount, int count, const uint8_t **needles, const int64_t *sizes, uint8_t *to)
 {
     const uint8_t *at = data, *stop = data + amount[1], *next[MOST_NEEDLES], *nearest = stop, *end;
@@ -218,6 +246,7 @@ int sift(const uint8_t *data, int64_t *amount, int count, const uint8_t **needle
     return at == stop;
 }
 
+/* Writes a zigzag varint, and returns the position after it. */
 static uint8_t *put(uint8_t *out, int64_t number)
 {
     uint64_t value = ((uint64_t)number << 1) ^ (uint64_t)(number >> 63);
@@ -227,6 +256,7 @@ static uint8_t *put(uint8_t *out, int64_t number)
     return out;
 }
 
+/* Returns the number of bytes that `put` writes. */
 static int64_t width(int64_t number)
 {
     uint64_t value = ((uint64_t)number << 1) ^ (uint64_t)(number >> 63);
@@ -236,8 +266,9 @@ static int64_t width(int64_t number)
     return bytes;
 }
 
-/* Writes records in order, each of all its parts behind attributes, time and offset. Addresses and sizes are those of
- * the first part of all records, then those of the second. Returns how many bytes it took. */
+/* Builds records with the offset deltas 0, 1, 2 and so on. Everything after a record's offset delta is copied from its
+ * `parts` byte ranges. `addresses` and `sizes` list the first part of every record, then the second part of every
+ * record, and so on. Returns the number of bytes written. */
 int64_t pack(int64_t records, const int64_t *attributes, const int64_t *times, int64_t parts, const int64_t *addresses,
              const int64_t *sizes, uint8_t *to)
 {
@@ -257,7 +288,7 @@ int64_t pack(int64_t records, const int64_t *attributes, const int64_t *times, i
     return out - to;
 }
 
-/* Writes what is at these addresses, one behind the other. */
+/* Concatenates byte ranges. */
 void gather(int64_t count, const int64_t *addresses, const int64_t *sizes, uint8_t *to)
 {
     for (int64_t index = 0; index < count; index++) {
@@ -266,8 +297,8 @@ void gather(int64_t count, const int64_t *addresses, const int64_t *sizes, uint8
     }
 }
 
-/* Writes values that are a text with a number behind it, each behind its length. `bounds` get where each begins, and
- * the end. */
+/* For each number, writes a length followed by `text` and the number's decimal digits, which is how a header's value is
+ * encoded. `bounds` receives the start of each result, and the end of the last. */
 void numbered(int64_t count, const int64_t *numbers, const uint8_t *text, int64_t size, uint8_t *to, int64_t *bounds)
 {
     uint8_t *out = to, digits[20];
@@ -287,7 +318,7 @@ void numbered(int64_t count, const int64_t *numbers, const uint8_t *text, int64_
     bounds[count] = out - to;
 }
 
-/* Of two polynomials over GF(2), modulo that of CRC-32C; the highest bit is x^0. */
+/* Multiplies two polynomials over GF(2), modulo the polynomial of CRC-32C. As in the CRC, the highest bit is x^0. */
 static uint32_t product(uint32_t one, uint32_t other)
 {
     uint32_t found = 0;
@@ -299,7 +330,11 @@ static uint32_t product(uint32_t one, uint32_t other)
     return found;
 }
 
-/* What a difference of two CRCs becomes by so many bytes that follow and are the same for both. */
+/* Given the XOR of the CRCs of two inputs of equal length, returns that XOR after the same `bytes` bytes are appended
+ * to both. With this, producer_header.py updates a batch's CRC after changing its header, without reading its records.
+ *
+ * A CRC is linear, so each appended byte multiplies the difference by x^8, whatever its value. `power` starts as x^8
+ * (bit 23), and is squared for each bit of `bytes`. */
 uint32_t shifted(uint32_t difference, int64_t bytes)
 {
     for (uint32_t power = 1u << 23; bytes; bytes >>= 1, power = product(power, power))

@@ -1,13 +1,14 @@
-"""Ends transactions where Kafka has forgotten to (KAFKA-20734), before the next one decides what becomes of them.
+"""End transactions that Kafka has left open in a partition (KAFKA-20734), before the next transaction starts.
 
-When a transaction ends while one of its partitions has no leader, releases of Kafka 4 never write the end there, and
-take the transaction for ended all the same. What it wrote stays open in that partition, and goes with the producer's
-next transaction in it: given-up records would be committed, committed ones aborted. Sluice's own broker image has a
-correction (``hack/kafka_corrections.py``), and its workers may not even look. This is for every other Kafka.
+If a transaction ends while one of its partitions has no leader, releases of Kafka 4 never write the end marker to that
+partition, but consider the transaction complete. Its records remain open there, and share the outcome of the producer's
+next transaction in that partition. Aborted records could thus be committed, and committed ones aborted. Sluice's own
+broker image corrects this (``hack/kafka_corrections.py``), and workers there may not have the permission to check. This
+module is for all other Kafka clusters.
 
-How such a transaction ended is told by the positions: each says in which one it was committed. Under KIP-890 every
-transaction has an epoch of its own, and a worker never goes on after one that was abandoned. So all up to the last of
-those were committed, and what came later wasn't.
+The positions show how such a transaction ended, because each records the transaction that committed it. With KIP-890,
+every transaction has its own epoch, and a worker never continues after an aborted one. So all transactions up to the
+last recorded epoch were committed, and later ones weren't.
 """
 
 from __future__ import annotations

@@ -1,16 +1,30 @@
-"""The gate of a rolling restart: which node may go down next, or why none may.
+"""The restart gate: decide which node a rolling restart may stop next, or why it has to wait.
 
-Pure and without memory: it is asked again with what is observed, so that the operator may be killed between any two
-steps. At most one node that works is taken down at a time, no partition falls below its min ISR by it, and a majority
-of caught-up controllers remains.
+A node is *stale* if it doesn't match the spec, for example after a change of its configuration. Every restart is
+decided here, and other code passes its objections in as ``vetoes``. The gate guarantees three things:
 
-Order: broken nodes and unregistered brokers; controllers (the active one last); brokers (leaving ones last). If none of
-them may go down, a lagging node may: its restart can help.
+- At most one working node is down at a time.
+- No partition falls below ``min.insync.replicas``.
+- A majority of the controllers remains caught up.
 
-The gate has to know every node that runs, also those of pools that the spec no longer has. It waits for each that isn't
-ready, unless that node is idle. It also waits for idle nodes if its own restarts have lost two of them.
+For example, a partition has replicas on the brokers 1, 2 and 3, ``min.insync.replicas`` is 2, and broker 3 is out of
+sync. Neither broker 1 nor broker 2 may stop, because one in-sync replica would remain. Broker 3 may.
 
-No restart is decided elsewhere. Other objections to a node's restart are passed in as ``vetoes``.
+Waiting can't help a partition without a spare replica, or a quorum of fewer than three controllers. The gate restarts
+such nodes anyway, and for partitions it adds a note that writes will pause.
+
+Stale nodes are restarted in this order:
+
+1. Broken nodes (`NodeState.is_broken`), and brokers that aren't registered. The new spec may be their fix.
+2. Controllers. The active one is last, so that the quorum elects a new leader only once.
+3. Brokers. Those that are being removed from the cluster are last.
+
+If none of the nodes whose turn it is may stop, the gate tries a lagging node, whose restart may help it catch up.
+
+The gate has no memory. It is called again with a fresh observation before each step, so the operator can be killed at
+any time. The caller has to pass every running node, including those of pools that were removed from the spec. The gate
+waits for each node that isn't ready, unless that node is *idle*, which means that Kafka doesn't depend on it.
+`find_nodes_lost_in_restarts` has the exception to that.
 """
 
 from __future__ import annotations
@@ -34,7 +48,7 @@ class NodeHealth(Enum):
     STARTING = "starting"
     """The pod is being created, or Kafka starts or recovers its log: leave the node alone."""
     STUCK = "stuck"
-    """It won't become ready by itself: it crashes again and again, can't be scheduled, its image can't be pulled."""
+    """It won't become ready without help: it keeps crashing, can't be scheduled, or its image can't be pulled."""
 
 
 @dataclass(frozen=True)
@@ -52,11 +66,11 @@ class NodeState:
     disk_fails: bool = False
     """The node isn't ready because of its disk."""
     leaving: bool = False
-    """The spec no longer has this broker: it is removed when other brokers have its replicas."""
+    """The broker was removed from the spec. It is deleted once its replicas have moved to other brokers."""
     volume_deleting: bool = False
-    """Its PersistentVolumeClaim is being deleted, and is there only as long as its pod is."""
+    """Its PersistentVolumeClaim is being deleted, and disappears as soon as the pod does."""
     lacks: str = ""
-    """The reason that a new pod couldn't start, if an object that its template names is missing."""
+    """The reason why a new pod couldn't start, if its template refers to an object that is missing."""
     certificate_expired: bool = False
     """The node runs with an expired certificate, so no TLS connection to or from it succeeds."""
     pod_blocked: bool = False
@@ -68,7 +82,7 @@ class NodeState:
     overdue: bool = False
     """Its pod has been unready for longer than an ordinary start takes."""
     idle: bool = False
-    """It has been away for minutes, and Kafka does without it (`find_unused_nodes`), so nothing waits for it."""
+    """It has been down for minutes, and Kafka doesn't depend on it (`find_unused_nodes`), so nothing waits for it."""
     restarting: bool = False
     """Sluice has restarted it while it worked, and it hasn't been ready since."""
 
@@ -94,9 +108,10 @@ class PartitionState:
 
     @property
     def needed(self) -> int:
-        """In-sync replicas that have to remain when a broker goes down: min ISR, or all others if that can't be met.
+        """The number of in-sync replicas that have to remain when a broker stops.
 
-        So the last in-sync replica stays up while the partition has others, whatever the min ISR is.
+        This is ``min.insync.replicas``, but at most the number of other replicas, since waiting for more would never
+        end. It is at least 1, so that the last in-sync replica never stops while others can still catch up with it.
         """
         return max(1, min(self.min_isr, self.copies - 1))
 
@@ -106,9 +121,10 @@ class PartitionState:
         return max(len(self.staying), len(self.replicas - self.adding))
 
     def remaining(self, broker: int) -> int:
-        """The number of in-sync replicas left without ``broker``, even if a reassignment ends meanwhile.
+        """The number of in-sync replicas without ``broker``, even if a reassignment finishes during the restart.
 
-        Kafka removes former replicas only when all that are added are in sync.
+        A reassignment removes the old replicas once all new ones are in sync. So it can't finish while a new replica is
+        down. Otherwise it can, and then only the replicas that it keeps or adds are left.
         """
         now = self.isr - {broker}
         return len(now) if broker in self.adding else min(len(now), len((now & self.staying) | self.adding))
@@ -121,10 +137,10 @@ class PartitionState:
 
 @dataclass(frozen=True)
 class KafkaState:
-    """The state that Kafka reports. ``brokers``: ids of brokers that are registered and not fenced.
+    """The state that Kafka reports. ``brokers`` are the ids of the brokers that are registered and not fenced.
 
-    ``partitions`` may lack those that can spare any broker: all their replicas are in sync and on ``brokers``, there
-    are more than min ISR, and no reassignment runs.
+    ``partitions`` may omit those that can lose any one broker: all their replicas are in sync and on ``brokers``, there
+    are more than ``min.insync.replicas``, and no reassignment is running.
     """
 
     brokers: frozenset[int]
@@ -180,7 +196,7 @@ def plan_restart(
 
     Args:
         kafka: brokers, quorum and partitions; None if Kafka can't be asked.
-        back: ids of nodes that are being rolled back to their former revision.
+        back: ids of nodes that are being rolled back to their previous revision.
         vetoes: reasons to delay a node's restart for a minute at most, by node id. No other node restarts instead.
     """
     step = _choose(nodes, kafka and without_idle_probes(kafka, nodes), back)
@@ -201,8 +217,9 @@ def _choose(
     unready = [node for node in nodes if node.health is not NodeHealth.READY and not node.idle]
     stuck = [node for node in unready if node.health is NodeHealth.STUCK]
     if broken:
-        # Restarting a node that is down costs nothing. But if a node with the new revision is stuck, that revision is
-        # suspect, and only rollbacks go on; unless Kafka doesn't answer at all, when only a new revision can help.
+        # Restarting a node that is already down costs nothing. But if a node is stuck with the new revision, that
+        # revision may be the cause and must not spread, so only rollbacks continue. The exception is a Kafka cluster
+        # that doesn't answer at all, which only a new revision can help.
         refused: list[str] = []
         suspect = [node for node in stuck if node.why_stale is None and not node.leaving]
         if suspect and kafka is not None:
@@ -216,6 +233,7 @@ def _choose(
                     node, f"{node.why_stale} ({node.trouble or 'it does not become ready'})", verdict.notes
                 )
             refused += verdict.against
+        # No broken node may restart. The working nodes can only go ahead if all broken ones are idle.
         stale = [node for node in stale if not node.idle]
         if not stale or not all(node.idle for node in broken):
             return RestartWait(refused, blocked=True)
@@ -253,17 +271,20 @@ def find_unused_nodes(absent: Collection[int], kafka: KafkaState) -> frozenset[i
 
 
 def find_nodes_lost_in_restarts(nodes: Iterable[NodeState]) -> list[NodeState]:
-    """The idle nodes that further restarts have to wait for.
+    """Return the idle nodes that further restarts have to wait for.
 
-    One node that doesn't come back from its restart may be chance. If two don't, probably no new pod can start, and
-    going on would take down one node after the other.
+    If one node doesn't come back from its restart, that may be a coincidence. If two don't, probably no new pod can
+    start, and continuing would take down one node after another.
     """
     lost = [node for node in nodes if node.idle and node.restarting and not node.leaving]
     return lost if len(lost) > 1 else []
 
 
 def without_idle_probes(kafka: KafkaState, nodes: Iterable[NodeState]) -> KafkaState:
-    """Kafka's state without the probe's partitions on idle brokers, which would block the other replicas' brokers."""
+    """Remove the probe's partitions that have a replica on an idle broker.
+
+    That replica can't get in sync, so the partition would block the restart of its other brokers forever.
+    """
     if not (idle := {node.id for node in nodes if node.idle}):
         return kafka
     kept = [part for part in kafka.partitions if part.name.topic != PROBE_TOPIC or idle.isdisjoint(part.replicas)]
@@ -296,9 +317,9 @@ def _controllers_first(node: NodeState) -> tuple[bool, bool, int]:
 
 
 def _next_group(stale: Iterable[NodeState], kafka: KafkaState) -> list[NodeState]:
-    """The nodes whose turn it is: followers among the controllers, then the active one, then brokers.
+    """Return the nodes whose turn it is: the standby controllers, then the active one, and then the brokers.
 
-    Unregistered brokers come before all, even the active controller: other restarts would wait for them.
+    Unregistered brokers come before all of these, because every other restart would wait for them to register.
     """
     active = kafka.quorum.leader_id
     ordered = sorted(stale, key=_controllers_first)
@@ -320,6 +341,7 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
         return _Verdict([f"{node.name} wouldn't start again: {node.lacks}"])
     if kafka is None or node.pod_blocked:
         return _Verdict(())
+    # For a few seconds, Kafka still lists a stopped node as in sync. The checks below would count on that node.
     unnoticed = [other for other in nodes if other.stopping and kafka.counts_on(other.id)]
     if unnoticed and not node.stopping and kafka.counts_on(node.id):
         return _Verdict([f"{_names(unnoticed)} going down, and Kafka hasn't noticed yet"])
@@ -341,7 +363,7 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
 def _quorum_objections(node: NodeState, nodes: Sequence[NodeState], quorum: QuorumDescription) -> list[str]:
     voters = {voter.id for voter in quorum.voters}
     if sum(other.controller and (other.id in voters or not other.leaving) for other in nodes) < 3:
-        return []  # without spare controllers there is no restart without a pause
+        return []  # with fewer than three controllers, every restart interrupts the quorum, so waiting is pointless
     if quorum.leader is None:
         return ["the controller quorum has no leader"]
     absent = [other for other in nodes if other.controller and not (other.id in voters or other.leaving or other.idle)]

@@ -1,4 +1,9 @@
-"""Fences brokers whose containers died whole, in their name (see `sluice.plan.cluster.failover.broker_fencing`)."""
+"""Fence a broker whose container has died. `sluice.plan.cluster.failover.broker_fencing` explains why and when.
+
+This reacts directly to pod events instead of going through the reconciliation queue, because it only helps within the
+few seconds before the broker's session times out. For the same reason it sends the request to all controllers at the
+same time, instead of first looking up the active one, which may be the node that died.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +30,19 @@ from sluice.plan.text import format_count
 _LOG = logging.getLogger(__name__)
 
 _PATIENCE: Final = 10.0
-"""Seconds to keep trying, enough for elections of controllers and operators. The session has expired by then."""
+"""Seconds to keep trying. That covers an election of a controller or an operator, and the broker's whole session."""
 _AGAIN: Final = 0.05
 """Seconds between two requests to a controller that isn't active, while an election runs."""
 _LEADER_AGAIN: Final = 0.2
 _API_AGAIN: Final = 0.2
 _BETWEEN_VOTERS: Final = (0.06, 0.3)
-"""Bounds, in seconds, of the delay between telling two voters that their leader has died; within them, the time that
-connecting took. The first voter is refused by the second, which still believes in its leader, and is then ready to vote
-for it. Without that gap each may vote for itself, and Kafka then waits for a second or two."""
+"""The shortest and longest delay, in seconds, between informing two voters that their leader has died.
+
+If both learn of it at the same time, each may vote for itself, and Kafka then waits a second or two before the next
+election. With a delay, the first voter asks the second for its vote, and is rejected because the second still believes
+in the old leader. The first is then ready to vote for the second. Within these bounds, the delay is the time that
+connecting took, as an estimate of how long the voters need to reach each other.
+"""
 _REMEMBERED: Final = 1024
 
 
@@ -90,7 +99,7 @@ class BrokerFencer:
             outcome, message = "left", error.message
         except NotLeaderError:
             return
-        except Exception as error:  # noqa: BLE001 - nobody else would hear of it
+        except Exception as error:  # noqa: BLE001 - this is a background task, so no caller would report it
             outcome, message = "failed", f"internal error of Sluice: {error!r}"
             _LOG.error("%s: %s couldn't be fenced", key, pod, exc_info=error)
         if self._is_leader():
@@ -168,7 +177,7 @@ class BrokerFencer:
 
     async def _wait_for_leadership(self) -> None:
         """Wait until this operator replica leads: the present leader may die before it has fenced the broker."""
-        while not self._is_leader():  # noqa: ASYNC110 - it is the age of a renewal
+        while not self._is_leader():  # noqa: ASYNC110 - leadership depends on the time, so there is no event
             await asyncio.sleep(_LEADER_AGAIN)
 
     def _is_leader(self) -> bool:

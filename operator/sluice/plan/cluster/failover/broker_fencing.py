@@ -1,8 +1,26 @@
-"""Fencing a broker whose whole container died: the request to send in its name, or the reason to send none.
+"""Decide whether to fence a broker whose container has died, and with which epochs.
 
-While a node runs, its supervisor keeps ``brokerEpoch`` and ``quorumEpoch`` in the container's termination log
-(broker_image/README.md). So the pod's status names the very registration that died, and a late request can't fence the
-restarted broker. A supervisor that outlives Kafka fences the broker itself, and leaves a plain message instead.
+If a broker is killed, the controllers only notice when its session times out, after nine seconds by default. Until then
+it remains the leader of its partitions, and producers can't write to them. Sluice shortens that outage by sending the
+controllers a heartbeat in the dead broker's name that asks for it to be *fenced*, which makes them elect other leaders
+immediately. If the node also led the controller quorum, Sluice first resigns in its name.
+
+There are two cases (``broker_image/README.md`` has the details):
+
+- If only Kafka's process dies, the supervisor in the same container sends the requests.
+- If the whole container is killed, for example for exceeding its memory limit, the operator sends them. This module
+  decides that, `engine.cluster.failover.broker_fencing` acts, and `kafka.broker_fencing` has the requests.
+
+The danger is to fence a broker that has already restarted. Each registration of a broker has a new *epoch*, and the
+controllers reject a heartbeat with an old one. So the operator must use the epoch of the process that died, and must
+never look up the current one. For that purpose, the supervisor keeps the epochs in the container's termination log::
+
+    {"brokerEpoch":42,"quorumEpoch":7}
+
+The kubelet copies that text into the pod's status however the container ends. A supervisor that has handled the exit
+itself replaces the text with a sentence, so that the operator does nothing.
+
+Fencing only saves time. If it fails, the session times out as it would without Sluice.
 """
 
 from __future__ import annotations
@@ -18,7 +36,7 @@ from sluice.plan.cluster.failover.termination_message import last_termination
 from sluice.plan.cluster.kafka_pod import kafka_status
 
 _TOO_LATE: Final = timedelta(minutes=5)
-"""Age of a death that Kafka has surely noticed: a session lasts nine seconds, but machines' clocks differ."""
+"""After this time, Kafka has certainly noticed the death. It is far longer than a session because clocks differ."""
 
 
 @dataclass(frozen=True)
