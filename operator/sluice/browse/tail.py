@@ -48,7 +48,7 @@ async def last_records(
         while left := {n: span for n, span in left.items() if missing[n] and span.start < span.end}:
             windows = [span._replace(start=max(span.start, span.end - width)) for span in left.values()]
             found = {number: deque[RawRecord](maxlen=missing[number]) for number in left}
-            async with aclosing(read_range(session, topic, within, windows, warn)) as parts:
+            async with aclosing(read_spans(session, topic, within, windows, warn)) as parts:
                 async for records in parts:
                     if width == count:  # all are among their partition's last, so no partition has to keep its own
                         keep(records[0].partition, records)
@@ -68,7 +68,7 @@ def _order_by_time(record: RawRecord) -> tuple[int, int, int]:
     return -1 if record.timestamp is None else record.timestamp, record.offset, record.partition
 
 
-def read_range(
+def read_spans(
     session: KafkaSession, topic: str, within: ResolvedRange, spans: Iterable[PartitionSpan], warn: Warn
 ) -> AsyncGenerator[list[RawRecord], None]:
     """The records of ``spans`` that belong to the range, with a warning of those that Kafka deletes meanwhile."""
@@ -106,7 +106,7 @@ async def follow_records(
                     warn(f"partition {number} has lost its records from offset {end} on, and continues there")
                     positions[number] = end
             spans = [PartitionSpan(n, positions[n], end) for n, _, end in now.spans if positions[n] < end]
-            async with aclosing(read_range(session, topic, after, spans, warn)) as parts:
+            async with aclosing(read_spans(session, topic, after, spans, warn)) as parts:
                 async for records in parts:
                     positions[records[-1].partition] = records[-1].offset + 1
                     yield records

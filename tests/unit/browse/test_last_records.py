@@ -22,7 +22,7 @@ def find_last(monkeypatch):
                         yield [record]
                         watch()
 
-        monkeypatch.setattr(tail, "read_range", read)
+        monkeypatch.setattr(tail, "read_spans", read)
         whole = ResolvedRange("id", tuple(PartitionSpan(number, 0, 100) for number in range(len(partitions))))
         return await tail.last_records(None, "orders", count, whole, pytest.fail)
 

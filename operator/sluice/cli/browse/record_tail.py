@@ -10,7 +10,7 @@ from typing import Final
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.session import BrowseError
-from sluice.browse.tail import follow_records, last_records, read_range
+from sluice.browse.tail import follow_records, last_records, read_spans
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
@@ -63,7 +63,7 @@ async def run_tail(
             for note in await describe_archive(to.kube, to.place, found.from_ms):
                 warn(note)
         if count is None:
-            await show_all(read_range(session, to.topic, found, found.spans, warn))
+            await show_all(read_spans(session, to.topic, found, found.spans, warn))
         else:
             await show(await last_records(session, to.topic, count, found, warn))
         if not printed and count != 0:
