@@ -123,7 +123,7 @@ func startWithDisk(folder string, command []string) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	end := func(code int, sentence string) {
-		openTestament().conclude(sentence)
+		openTerminationMessage().conclude(sentence)
 		os.Exit(code)
 	}
 	var serving sync.Once

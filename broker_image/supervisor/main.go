@@ -30,7 +30,7 @@ const (
 	// An election takes a second or two, if the active controller has died with the broker, and more on a busy machine.
 	// Longer is of no use: a broker that starts again is let in when its former session ends (9 s), and needs some
 	// seconds to get there.
-	willTimeout = 7 * time.Second
+	fencingTimeout = 7 * time.Second
 	// A JVM that is told to stop ends with 128 + the signal, after its shutdown hooks.
 	exitInterrupted = 128 + int(syscall.SIGINT)
 	exitTerminated  = 128 + int(syscall.SIGTERM)
@@ -67,8 +67,8 @@ func main() {
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, setChildSubreaper, 1, 0); errno != 0 {
 		fail("orphans can't be collected: %v", errno)
 	}
-	will := openTestament()
-	registration, child, err := start(os.Args[2:], will)
+	message := openTerminationMessage()
+	registration, child, err := start(os.Args[2:], message)
 	if err != nil {
 		fail("%s can't be started: %v", os.Args[2], err)
 	}
@@ -87,22 +87,22 @@ func main() {
 	status := wait(child)
 	code := exitCode(status)
 	if stopped.Err() == nil && code != 0 && code != exitInterrupted && code != exitTerminated {
-		execute(stopped, os.Args[1], registration, will, how(status))
+		fenceAndReport(stopped, os.Args[1], registration, message, how(status))
 		if found := blame(os.Args[1], registration.diskFailure()); found != nil {
 			say("%v", found)
-			will.add(found.String())
+			message.add(found.String())
 		}
 		if cause := registration.fatalError(); cause != "" {
-			will.add(fatalPrefix + cause)
+			message.add(fatalPrefix + cause)
 		}
 	} else {
-		will.conclude("Kafka " + how(status))
+		message.conclude("Kafka " + how(status))
 	}
 	os.Exit(code)
 }
 
 // start runs the command, and listens for what it says of its registration.
-func start(command []string, will *testament) (*registration, int, error) {
+func start(command []string, message *terminationMessage) (*registration, int, error) {
 	path, err := exec.LookPath(command[0])
 	if err != nil {
 		return nil, 0, err
@@ -118,7 +118,7 @@ func start(command []string, will *testament) (*registration, int, error) {
 		// Where this is not the first process of a container, the broker must not outlive it either.
 		Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL},
 	})
-	return listen(reader, will), child, err
+	return listen(reader, message), child, err
 }
 
 // wait returns the child's end; others whose parents have died are collected on the way.
@@ -149,20 +149,21 @@ func how(status syscall.WaitStatus) string {
 	return fmt.Sprintf("ended by itself with exit code %d", status.ExitStatus())
 }
 
-// execute sends the will and tells what became of it. Its failure changes nothing: the operator may still send it, and
-// sessions time out.
-func execute(stopped context.Context, properties string, registration *registration, will *testament, how string) {
-	limited, cancel := context.WithTimeout(stopped, willTimeout)
+// fenceAndReport fences the dead node, and logs the result. If that fails, the epochs remain in the termination
+// message, so that the operator can try too. If both fail, the broker's session times out as usual.
+func fenceAndReport(stopped context.Context, properties string, registration *registration, message *terminationMessage, how string) {
+	limited, cancel := context.WithTimeout(stopped, fencingTimeout)
 	defer cancel()
-	done, sentence := carryOut(limited, properties, registration, how)
+	done, sentence := fenceDeadNode(limited, properties, registration, how)
 	say("%s", sentence)
 	if done {
-		will.conclude(sentence)
+		message.conclude(sentence)
 	}
 }
 
-// carryOut sends the will; whether there is nothing left to do, and what was done.
-func carryOut(limited context.Context, properties string, registration *registration, how string) (bool, string) {
+// fenceDeadNode sends the requests for the dead node. It returns whether nothing is left for the operator to do, and a
+// sentence that describes the result.
+func fenceDeadNode(limited context.Context, properties string, registration *registration, how string) (bool, string) {
 	begun := time.Now()
 	epoch, err := registration.last()
 	if err != nil {
@@ -170,10 +171,10 @@ func carryOut(limited context.Context, properties string, registration *registra
 	}
 	node, err := readNode(properties)
 	if err != nil {
-		return false, fmt.Sprintf("the process %s, and there is no will to send: %v", how, err)
+		return false, fmt.Sprintf("the process %s, and the supervisor can't fence it: %v", how, err)
 	}
 	if epoch == nil && !node.controller {
-		return true, fmt.Sprintf("the process %s before it had registered as a broker: there is no will to send", how)
+		return true, fmt.Sprintf("the process %s before it had registered as a broker: there is nothing to fence", how)
 	}
 	if epoch == nil {
 		sentence := fmt.Sprintf("the process %s; it was no registered broker", how)

@@ -39,8 +39,8 @@ type registration struct {
 	ended chan struct{}
 }
 
-// listen reads lines until the last writer has closed the other end, and leaves word of each change.
-func listen(reader io.ReadCloser, will *testament) *registration {
+// listen reads Kafka's log lines until the pipe is closed, and writes each new epoch to the termination message.
+func listen(reader io.ReadCloser, message *terminationMessage) *registration {
 	heard := &registration{ended: make(chan struct{})}
 	go func() {
 		defer close(heard.ended)
@@ -49,7 +49,7 @@ func listen(reader io.ReadCloser, will *testament) *registration {
 		lines.Buffer(nil, 1<<20) // that of a leader names all voters
 		for lines.Scan() {
 			if heard.note(lines.Text()) {
-				will.leave(heard.said)
+				message.setEpochs(heard.said)
 			}
 		}
 	}()

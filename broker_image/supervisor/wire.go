@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	clientID        = "sluice-last-will"
+	clientID        = "sluice-last-will" // this name is released, and kafka/broker_fencing.py uses it too
 	longestResponse = 1 << 16
 	longestAnswer   = 2 * time.Second
 )

@@ -45,7 +45,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
     """Three nodes in the middle of an upgrade: the first one runs the newest version, the others the oldest."""
     # Short enough to wait for: a broker that was killed isn't let back in before its session ends.
     config = {"broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500"}
-    made = lay_out(tmp_path_factory.mktemp("last-will"), KAFKA_VERSIONS[0], config)
+    made = lay_out(tmp_path_factory.mktemp("fencing"), KAFKA_VERSIONS[0], config)
     made.nodes[0].image = image_folder(KAFKA_VERSIONS[-1])
     with ExitStack() as volumes:
         if ROOT:
@@ -112,7 +112,7 @@ def epochs(node: RunningNode) -> list[int]:
 async def test_leaders_are_killed_and_their_wills_move_leaderships_without_a_record_lost(
     cluster: RunningCluster, admin: KafkaAdmin
 ) -> None:
-    """With the process alone its supervisor sends the will, with the whole container the operator does."""
+    """The supervisor fences a broker whose process dies, and the operator one whose whole container dies."""
     with Writer(admin.settings, TOPIC, PARTITIONS) as writer:
         for number in range(KILLS):
             await lead_again(admin)
@@ -137,7 +137,7 @@ async def test_leaders_are_killed_and_their_wills_move_leaderships_without_a_rec
                 assert victim.container.wait() == 137
                 assert re.search(FENCED, victim.container.tail())
                 assert ("no longer leads the quorum" in victim.container.tail()) == active
-                assert await FencingOperator(cluster, admin).notice_pod(pod_of(victim)) == {}  # the will has been sent
+                assert await FencingOperator(cluster, admin).notice_pod(pod_of(victim)) == {}  # it is fenced already
             # Brokers follow the controllers with a delay: this one may not know it yet.
             await eventually(partial(is_fenced, admin, victim), "its leaderships have moved")
             await writer.written_everywhere()

@@ -38,7 +38,7 @@ class Controller:
         self.address = f"127.0.0.1:{self._listening.getsockname()[1]}"
         self.codes: Sequence[int | None] = [OK]
         """None: no answer."""
-        self.wills: list[tuple[int, int, bool]] = []
+        self.heartbeats: list[tuple[int, int, bool]] = []
         """Broker, epoch, and whether it wants to be fenced."""
         self.leader = OTHER_LEADER
         """Whom it follows, in ``EPOCH``."""
@@ -70,8 +70,8 @@ class Controller:
     def _heartbeat(self, body: bytes) -> bytes | None:
         broker, epoch, _offset, fence, shut_down = struct.unpack_from(">iqq??", body, 1)
         assert not shut_down
-        code = self.codes[min(len(self.wills), len(self.codes) - 1)]
-        self.wills.append((broker, epoch, fence))
+        code = self.codes[min(len(self.heartbeats), len(self.codes) - 1)]
+        self.heartbeats.append((broker, epoch, fence))
         return None if code is None else struct.pack(">bih???b", 0, 0, code, True, True, False, 0)
 
     def _end_quorum_epoch(self, body: bytes) -> bytes:
@@ -120,7 +120,7 @@ def test_a_broker_that_dies_is_fenced_under_the_epoch_that_it_was_registered_wit
 ) -> None:
     process = run(properties, f"{REGISTERED}; kill -9 $$")
     assert process.wait() == 137
-    assert {will for controller in controllers for will in controller.wills} == {(7, 42, True)}
+    assert {heartbeat for controller in controllers for heartbeat in controller.heartbeats} == {(7, 42, True)}
     assert "the broker was ended by signal 9 (killed); its registration (epoch 42) was fenced" in process.tail()
 
 
@@ -130,19 +130,19 @@ def test_a_broker_that_gives_up_by_itself_is_fenced_too(
 ) -> None:
     process = run(properties, f"{REGISTERED}; exit {code}")
     assert process.wait() == code
-    assert any(controller.wills for controller in controllers)
+    assert any(controller.heartbeats for controller in controllers)
 
 
 def test_it_is_the_last_registration_that_counts(properties: Path, controllers: list[Controller]) -> None:
     process = run(properties, f"{REGISTERED}; {REGISTERED.replace('42', '43')}; exit 1")
     process.wait()
-    assert {will for controller in controllers for will in controller.wills} == {(7, 43, True)}
+    assert {heartbeat for controller in controllers for heartbeat in controller.heartbeats} == {(7, 43, True)}
 
 
 def test_a_process_that_never_registered_is_not_fenced(properties: Path, controllers: list[Controller]) -> None:
     process = run(properties, "exit 1")
     assert process.wait() == 1
-    assert not any(controller.wills for controller in controllers)
+    assert not any(controller.heartbeats for controller in controllers)
 
 
 @pytest.mark.parametrize("asked", [signal.SIGTERM, signal.SIGINT])
@@ -156,7 +156,7 @@ def test_a_broker_that_is_told_to_stop_is_not_fenced_however_it_ends(
     ready(process)
     os.kill(process.pid, asked)
     assert process.wait() == code
-    assert not any(controller.wills for controller in controllers)
+    assert not any(controller.heartbeats for controller in controllers)
 
 
 @pytest.mark.parametrize("code", [0, 130, 143])
@@ -165,7 +165,7 @@ def test_a_broker_that_somebody_else_stopped_is_not_fenced(
 ) -> None:
     process = run(properties, f"{REGISTERED}; exit {code}")
     assert process.wait() == code
-    assert not any(controller.wills for controller in controllers)
+    assert not any(controller.heartbeats for controller in controllers)
 
 
 def test_other_signals_are_passed_on_and_stop_nothing(properties: Path, controllers: list[Controller]) -> None:
@@ -173,7 +173,7 @@ def test_other_signals_are_passed_on_and_stop_nothing(properties: Path, controll
     ready(process)
     os.kill(process.pid, signal.SIGQUIT)
     assert process.wait() == 9
-    assert any(controller.wills for controller in controllers)
+    assert any(controller.heartbeats for controller in controllers)
 
 
 def test_the_active_controller_is_waited_for_while_one_is_elected(
@@ -183,7 +183,7 @@ def test_the_active_controller_is_waited_for_while_one_is_elected(
     controllers[1].codes = [NOT_CONTROLLER, NOT_CONTROLLER, NOT_CONTROLLER, OK]
     process = run(properties, f"{REGISTERED}; kill -9 $$")
     assert process.wait() == 137
-    assert len(controllers[1].wills) == 4
+    assert len(controllers[1].heartbeats) == 4
     assert f"was fenced by controller {controllers[1].address}" in process.tail()
 
 
@@ -219,7 +219,7 @@ def test_a_fencing_request_that_the_active_controller_refuses_is_not_sent_again(
     controllers[1].codes = [STALE_BROKER_EPOCH]
     process = run(properties, f"{REGISTERED}; exit 1")
     assert process.wait() == 1
-    assert len(controllers[1].wills) == 1
+    assert len(controllers[1].heartbeats) == 1
     assert "the broker has another registration than epoch 42 by now" in process.tail()
 
 
@@ -229,7 +229,7 @@ def test_told_to_stop_while_it_fences_the_broker_it_ends_at_once(
     for controller in controllers:
         controller.codes = [None]
     process = run(properties, f"{REGISTERED}; kill -9 $$")
-    wait_until(lambda: all(controller.wills for controller in controllers), "both are asked")
+    wait_until(lambda: all(controller.heartbeats for controller in controllers), "both are asked")
     process.stop()
     assert process.exit_code == 137
 
@@ -325,7 +325,7 @@ def test_a_fencing_request_that_reached_nobody_is_left_to_the_operator(
     for controller in controllers:
         controller.codes = [None]
     process = run(properties, f"{REGISTERED}; kill -9 $$")
-    wait_until(lambda: all(controller.wills for controller in controllers), "both are asked")
+    wait_until(lambda: all(controller.heartbeats for controller in controllers), "both are asked")
     process.stop()
     assert "could not be fenced" in process.tail()
     assert json.loads(termination_message.read_text()) == {"brokerEpoch": 42}

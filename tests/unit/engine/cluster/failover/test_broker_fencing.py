@@ -30,7 +30,7 @@ class Quorum:
     answers: dict[str, list[FencingResult | Exception]] = field(default_factory=dict)
     """In turn, by address; the last one again and again."""
     leader: tuple[int, int] = (0, 5)
-    wills: list[tuple[str, int, int]] = field(default_factory=list)
+    heartbeats: list[tuple[str, int, int]] = field(default_factory=list)
     resigned: list[tuple[str, int, int]] = field(default_factory=list)
     down: set[str] = field(default_factory=set)
 
@@ -50,7 +50,7 @@ class ControllerConnection:
 
     async def fence_broker(self, broker: int, epoch: int) -> FencingResult:
         await asyncio.sleep(0)
-        self.quorum.wills.append((self.address, broker, epoch))
+        self.quorum.heartbeats.append((self.address, broker, epoch))
         answers = self.quorum.answers.get(self.address, [FencingResult.NOT_ACTIVE])
         answer = answers.pop(0) if len(answers) > 1 else answers[0]
         if isinstance(answer, Exception):
@@ -130,8 +130,8 @@ async def test_the_registration_that_died_is_fenced_by_whoever_is_active_and_tol
     }
     fencer.on_pod_event(died())
     (note,) = await read_notes(world, fencer)
-    assert {(broker, epoch) for _, broker, epoch in quorum.wills} == {(DEAD, 42)}
-    assert TWO not in {address for address, _, _ in quorum.wills}  # it has died
+    assert {(broker, epoch) for _, broker, epoch in quorum.heartbeats} == {(DEAD, 42)}
+    assert TWO not in {address for address, _, _ in quorum.heartbeats}  # it has died
     assert f"(epoch 42) was fenced by controller {ONE}" in note
     assert "OOMKilled, exit code 137" in note
     assert count_outcomes(world) == {"fenced": 1}
@@ -187,7 +187,7 @@ async def test_of_two_operators_the_one_that_leads_acts(
     world.context.fence.side_effect = NotLeaderError("another leads")
     fencer.on_pod_event(died())
     assert await read_notes(world, fencer) == []
-    assert quorum.wills == []
+    assert quorum.heartbeats == []
     assert count_outcomes(world) == {}
 
 
@@ -230,7 +230,7 @@ async def test_a_controller_that_was_no_broker_only_resigns(
     fencer.on_pod_event(died('{"quorumEpoch":5}'))
     assert await read_notes(world, fencer) == []
     assert {address for address, _, _ in quorum.resigned} == {ZERO, ONE} - down
-    assert quorum.wills == []
+    assert quorum.heartbeats == []
     assert count_outcomes(world) == {"resigned": 1}
 
 
@@ -238,14 +238,14 @@ async def test_a_paused_cluster_is_left_alone(world: World, fencer: BrokerFencer
     world.merge(DEMO, {"metadata": {"annotations": {"sluice.dev/paused": "true"}}})
     fencer.on_pod_event(died())
     assert await read_notes(world, fencer) == []
-    assert quorum.wills == []
+    assert quorum.heartbeats == []
     assert count_outcomes(world) == {"left": 1}
 
 
 async def test_stopped_in_the_midst_of_it_nothing_goes_on(fencer: BrokerFencer, quorum: Quorum) -> None:
     fencer.on_pod_event(died())
-    await until(lambda: bool(quorum.wills))
+    await until(lambda: bool(quorum.heartbeats))
     await fencer.stop()
-    sent = len(quorum.wills)
+    sent = len(quorum.heartbeats)
     await asyncio.sleep(0.01)
-    assert len(quorum.wills) == sent
+    assert len(quorum.heartbeats) == sent

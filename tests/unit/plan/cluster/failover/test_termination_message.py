@@ -24,7 +24,7 @@ def ended(message: str | None) -> dict[str, Any]:
         '{"brokerEpoch":42}\ndisk full: 12 MiB of 1024 MiB are free\n',
         "disk full: 12 MiB of 1024 MiB are free\n",
     ],
-    ids=["the will was sent", "nobody took the will", "Kafka wasn't started"],
+    ids=["the broker was fenced", "no controller fenced it", "Kafka wasn't started"],
 )
 def test_a_disk_that_was_to_blame_is_named_with_what_to_do(message: str) -> None:
     words = termination_message(ended(message))

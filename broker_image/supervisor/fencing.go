@@ -10,10 +10,12 @@ import (
 	"time"
 )
 
-// BrokerHeartbeat version 0: the broker's own way to say that it wants to be fenced. It names the epoch of the
-// registration, so that the controllers refuse it as soon as the broker has come back under another one.
-// UnregisterBroker names no epoch, so that a late one would remove a broker that is back, and it takes the broker out of
-// the eligible leader replicas. In return, a broker is let in again only when its former session has timed out.
+// A broker asks to be fenced with a BrokerHeartbeat request (version 0 is enough). The request includes the epoch of
+// the broker's registration, so the controllers reject it once the broker has registered again.
+//
+// UnregisterBroker is not an alternative. It has no epoch, so a late request would remove a broker that has already
+// restarted, and it also removes the broker from the eligible leader replicas. The price of using a heartbeat is that
+// the restarted broker can only register after its previous session has timed out.
 const brokerHeartbeat = 63
 
 const (
@@ -31,7 +33,7 @@ const (
 	brokerNotRegistered = 102
 )
 
-// kafkaError is an error code that says nothing for good.
+// kafkaError is an error code that isn't final, so the request is retried.
 type kafkaError int16
 
 func (e kafkaError) Error() string { return fmt.Sprintf("Kafka's error %d", int16(e)) }
@@ -44,9 +46,9 @@ func (e refusedError) Error() string { return e.reason }
 // errNotController says that another controller decides; there is none while one is being elected.
 var errNotController = errors.New("no controller is active")
 
-// fenceBroker asks all controllers at once, until the active one has fenced the registration or refused, or the time is
-// over; the one that has done it. Only the active one decides, so asking all is no more than looking for it. If this
-// node's own controller was the active one, they are told to elect another first.
+// fenceBroker sends the request to all controllers at the same time, which is the quickest way to find the active one.
+// It returns that controller once it has fenced the registration or refused to, or an error when the time is up. If
+// this node was the active controller, the others are first asked to elect a new one.
 func (n *node) fenceBroker(limited context.Context, epoch int64) (string, error) {
 	if len(n.controllers) == 0 {
 		return "", errors.New("the only controller ended with it")
@@ -74,7 +76,7 @@ func (n *node) fenceBroker(limited context.Context, epoch int64) (string, error)
 	return "", failed
 }
 
-// insist asks one controller until it has fenced the registration or refused.
+// insist retries at one controller, with new connections, until it has fenced the registration or refused to.
 func (n *node) insist(limited context.Context, controller string, epoch int64) error {
 	for {
 		err := n.ask(limited, controller, epoch)
@@ -89,7 +91,7 @@ func (n *node) insist(limited context.Context, controller string, epoch int64) e
 	}
 }
 
-// ask asks over one connection, as long as the answer is that another controller is active.
+// ask repeats the request on one connection for as long as the controller responds that it isn't the active one.
 func (n *node) ask(limited context.Context, controller string, epoch int64) error {
 	begun := time.Now()
 	connection, err := n.connect(limited, controller)
@@ -147,7 +149,7 @@ func meaning(code int16, epoch int64) error {
 	}
 }
 
-// fence sends one heartbeat that wants to be fenced; the error code of its answer.
+// fence sends one heartbeat that asks for fencing, and returns the error code of the response.
 func (n *node) fence(connection net.Conn, epoch int64) (int16, error) {
 	body := binary.BigEndian.AppendUint32(nil, uint32(n.id))
 	body = binary.BigEndian.AppendUint64(body, uint64(epoch))
