@@ -18,8 +18,9 @@ judge a value that it is given. So Sluice searches for the counterexample itself
 The verdict for a condition depends on the outcome:
 
 - Compatible, if the search proves that there is no counterexample. Nothing is reported.
-- ``BREAKING``, if the validators confirm the counterexample. Two changes are breaking without one, because validators
-  ignore them: another unit of time (`json_units`), and another ``contentEncoding`` or ``contentMediaType``.
+- ``BREAKING``, if the validators confirm the counterexample. Two changes are breaking without one, because they change
+  what a valid value means: another unit of time (`json_units`), and another ``contentEncoding`` or
+  ``contentMediaType``.
 - ``UNKNOWN``, if the search finds neither a proof nor a confirmed value, or uses up its budget of steps.
 - ``NOTE``, if the proof assumes that old records don't contain a property that only the reader declares.
 
