@@ -41,6 +41,6 @@ class Works(StrEnum):
 class CapabilityStatus(Model):
     """Whether a feature of Sluice works with this Kafka."""
 
-    name: str = Field(description=f"The feature: {', '.join(f'`{one}`' for one in Capability)}.")
+    name: str = Field(description=f"The feature: {', '.join(f'`{capability}`' for capability in Capability)}.")
     works: Works = Field(description="Whether the feature can be used. `Unknown`: Sluice couldn't try it.")
     message: str | None = Field(default=None, description="What this Kafka lacks, unless `works` is `Yes`.")

@@ -164,7 +164,11 @@ class ChunkWalk:
         """The rests of runs that have ended before the commit ``number``, and whose last chunks are unreadable."""
         after_damage = [cursor for cursor in self._cursors.values() if cursor.unreadable]
         self._is_after_damage = bool(after_damage)
-        return [self._pass_damage(one, one.run.end, number) for one in after_damage if one.run.last_commit < number]
+        return [
+            self._pass_damage(reading, reading.run.end, number)
+            for reading in after_damage
+            if reading.run.last_commit < number
+        ]
 
     def _pass_damage(self, cursor: _Cursor, end: int, number: int) -> DamagedOffsets:
         damaged = DamagedOffsets(cursor.place, cursor.offset, end, cursor.unreadable)
@@ -187,6 +191,6 @@ def has_chunk(run: ChunkRun, number: int, chunk: Chunk) -> bool:
     return run.base == chunk.base and run.first_commit <= number <= run.last_commit
 
 
-def may_share_chunks(one: ChunkRun, other: ChunkRun) -> bool:
+def may_share_chunks(run: ChunkRun, other: ChunkRun) -> bool:
     """Whether two runs of a partition are of the same copy, and have a commit in common."""
-    return one.base == other.base and one.first_commit <= other.last_commit and other.first_commit <= one.last_commit
+    return run.base == other.base and run.first_commit <= other.last_commit and other.first_commit <= run.last_commit

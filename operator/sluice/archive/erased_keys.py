@@ -120,10 +120,10 @@ def _keep_records(batch: RecordBatch, place: PartitionId, erased: _ByDigest, fou
         key = record.content[at : at + length]
         if length >= 0 and (
             erasures := [
-                one.erasure
+                erased_key.erasure
                 for salt, by_digest in erased.items()
-                for one in by_digest.get(hmac.digest(salt, key, "sha256"), ())
-                if record.offset < one.ends.get(place, 0)
+                for erased_key in by_digest.get(hmac.digest(salt, key, "sha256"), ())
+                if record.offset < erased_key.ends.get(place, 0)
             ]
         ):
             found.update(erasures)

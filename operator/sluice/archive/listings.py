@@ -63,16 +63,22 @@ class ListingReader:
     async def apply(self, of_day: Sequence[ReplacedKey], commit: int, chunks: Sequence[Chunk]) -> Sequence[Chunk]:
         """A commit's chunks, after the replacements of one topic's day."""
         newest, day = of_day[-1], of_day[-1].key[:2]
-        if len(of_day) > 1 and commit <= newest.last_commit and all(one.key < newest.key for one in of_day[:-1]):
+        if (
+            len(of_day) > 1
+            and commit <= newest.last_commit
+            and all(earlier.key < newest.key for earlier in of_day[:-1])
+        ):
             # A Job moves all of a day's chunks to one key, so the listings in between rarely matter.
             keys, listed = {c.key for c in chunks if c.key[:2] == day}, await self._list(newest.listing, commit)
             if (replaced := _exchange(chunks, keys, listed)) is not None:
                 return replaced
-        for one in of_day:
-            if commit <= one.last_commit and any(chunk.key == one.key for chunk in chunks):
-                if (replaced := _exchange(chunks, {one.key}, await self._list(one.listing, commit))) is None:
-                    message = f"the object {one.listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}"
-                    raise DamagedArchiveError(message, one.listing)
+        for replacement in of_day:
+            if commit <= replacement.last_commit and any(chunk.key == replacement.key for chunk in chunks):
+                if (
+                    replaced := _exchange(chunks, {replacement.key}, await self._list(replacement.listing, commit))
+                ) is None:
+                    message = f"the object {replacement.listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}"
+                    raise DamagedArchiveError(message, replacement.listing)
                 chunks = replaced
         return chunks
 

@@ -65,38 +65,51 @@ async def shorten_amendments(
     ``removed`` are the numbers of the erased keys whose days were written again, and ``in_kafka`` Kafka's topic ids.
     """
     catalog, before = repository.catalog, repository.catalog.amendments
-    topic_ids = {one.key.topic_id for one in before.replaced}
+    topic_ids = {replacement.key.topic_id for replacement in before.replaced}
     present = frozenset(await repository.keyrings.list_keys(topic_ids) if topic_ids else ())
     await catalog.refresh()  # so that it has all commits that the replacements name
     first_days = {topic.topic_id: topic.first_day for topic in await catalog.topics()}
-    kept, emptied = [one for one in before.replaced if not one.listing and one.key in present], set[str]()
+    kept, emptied = (
+        [replacement for replacement in before.replaced if not replacement.listing and replacement.key in present],
+        set[str](),
+    )
     for of_day in before.replaced_by_day.values():
         if has_expired(of_day[0].key, first_days):
-            kept += [one for one in of_day if one.key in present]
+            kept += [replacement for replacement in of_day if replacement.key in present]
         elif len(of_day) == 1:
             kept += of_day
         else:
             listed: dict[str, ListedChunks | None] = {}
             for at in range(0, len(of_day), _AT_ONCE):
-                await run_concurrently(*(_describe(repository, one.listing, listed) for one in of_day[at:][:_AT_ONCE]))
+                await run_concurrently(
+                    *(_describe(repository, replacement.listing, listed) for replacement in of_day[at:][:_AT_ONCE])
+                )
                 yield
-            if len(listed) < len({one.listing for one in of_day}):  # a verification reports the damage
+            if len(listed) < len({replacement.listing for replacement in of_day}):  # a verification reports the damage
                 kept += of_day
                 continue
             kept += (joined := join_replacements(of_day, listed, present))
-            gone = {one.key for one in joined} - present
-            emptied |= {one.listing for one in joined if (chunks := listed[one.listing]) and chunks.key in gone}
+            gone = {replacement.key for replacement in joined} - present
+            emptied |= {
+                replacement.listing
+                for replacement in joined
+                if (chunks := listed[replacement.listing]) and chunks.key in gone
+            }
     kept = [
-        one
-        if one.key in present
-        else replace(one, erasures=(), are_packs_deleted=one.are_packs_deleted or one.key in copies.finished)
-        for one in kept
+        replacement
+        if replacement.key in present
+        else replace(
+            replacement,
+            erasures=(),
+            are_packs_deleted=replacement.are_packs_deleted or replacement.key in copies.finished,
+        )
+        for replacement in kept
     ]
     # With a key manager, Erasures wait for a version of its key instead of former keyrings.
     dropped = [] if repository.keyrings.root_key.can_destroy else list_last_dropped(before, present)
     undestroyed = []
-    for month in sorted({one.key.day[:7] for one in dropped}):
-        own = [one for one in dropped if one.key.day[:7] == month]
+    for month in sorted({replacement.key.day[:7] for replacement in dropped}):
+        own = [replacement for replacement in dropped if replacement.key.day[:7] == month]
         at_once = 1 if repository.store.lock else len(own)  # locks end one after the other
         while own and await _is_destroyed(repository, own[:at_once]):
             del own[:at_once]
@@ -107,10 +120,10 @@ async def shorten_amendments(
     after = replace(after, erased=forget_erased_keys(after.erased, useless))
     if is_worth_storing(before, after, first_days):
         await catalog.shorten_amendments(before, after)
-    unexpired = tuple(one for one in kept if not has_expired(one.key, first_days))
+    unexpired = tuple(replacement for replacement in kept if not has_expired(replacement.key, first_days))
     copies.amendments = replace(after, count=catalog.amendments.count, replaced=unexpired)
     copies.present, copies.emptied = present, emptied
-    copies.finished &= {one.key for one in unexpired}
+    copies.finished &= {replacement.key for replacement in unexpired}
 
 
 async def _describe(repository: ArchiveRepository, listing: str, listed: dict[str, ListedChunks | None]) -> None:
@@ -135,7 +148,7 @@ async def _read_page(repository: ArchiveRepository, name: str) -> tuple[ListedCh
 async def _is_destroyed(repository: ArchiveRepository, dropped: Sequence[ReplacedKey]) -> bool:
     """Whether no former keyring has any of these keys."""
     with suppress(BucketRefusedError):  # the Erasures report that
-        return await repository.keyrings.destroy_former(one.key for one in dropped) is None
+        return await repository.keyrings.destroy_former(replacement.key for replacement in dropped) is None
     return False
 
 
@@ -165,7 +178,7 @@ async def delete_replaced_copies(repository: ArchiveRepository, copies: Replaced
     """Delete the listings that readers no longer need with their packs, and then the replaced packs of the writer."""
     if repository.catalog.amendments.count < copies.amendments.count:
         return  # the bucket was put back from a copy
-    needed = {one.listing for one in copies.amendments.replaced} - copies.emptied
+    needed = {replacement.listing for replacement in copies.amendments.replaced} - copies.emptied
     newest = {key[:2]: key.number for key in sorted(copies.present)}
     async for listings in _list_listings(repository, needed):
         lasts = await run_concurrently(*(_read_last_page(repository, names) for names in listings))
@@ -182,8 +195,14 @@ async def delete_replaced_copies(repository: ArchiveRepository, copies: Replaced
         async for _ in _delete_listings(repository, expired, pages, copies.emptied):
             yield
         yield
-    dropped = {one.key: one for one in copies.amendments.replaced if one.listing and one.key not in copies.present}
-    due = {key for key, one in dropped.items() if not one.are_packs_deleted and key not in copies.finished}
+    dropped = {
+        replacement.key: replacement
+        for replacement in copies.amendments.replaced
+        if replacement.listing and replacement.key not in copies.present
+    }
+    due = {
+        key for key, replacement in dropped.items() if not replacement.are_packs_deleted and key not in copies.finished
+    }
     for day in [] if repository.store.lock else sorted({key.day for key in due}, reverse=True)[:_MOST_DAYS]:
         own = {key for key in due if key.day == day}
         with suppress(DamagedArchiveError):  # a commit has just expired, or a verification reports it
@@ -218,7 +237,9 @@ async def _read_last_page(repository: ArchiveRepository, names: Sequence[str]) -
             return None  # a Job has a newer index key
         except DamagedArchiveError:
             continue
-    is_named = any(one.listing == names[0].partition(".")[0] for one in repository.catalog.amendments.replaced)
+    is_named = any(
+        replacement.listing == names[0].partition(".")[0] for replacement in repository.catalog.amendments.replaced
+    )
     return None if is_named else ListedChunks(KeyId("", ""), 0)
 
 

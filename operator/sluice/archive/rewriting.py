@@ -195,5 +195,5 @@ async def _rewrite_key(repository: ArchiveRepository, old: KeyId, new: KeyId, er
 
 async def _is_replaced(repository: ArchiveRepository, key: KeyId) -> bool:
     """Whether an amendment replaces a key. That may be forgotten once the key has left the keyrings."""
-    is_named = any(one.key == key for one in repository.catalog.amendments.replaced)
+    is_named = any(replacement.key == key for replacement in repository.catalog.amendments.replaced)
     return is_named or not await repository.keyrings.find_present([key])

@@ -126,7 +126,7 @@ class ArchiveVerification:
         """Add a finding, unless it is known."""
         if len(self.findings) >= MOST_FINDINGS:
             self.unlisted += 1
-        elif finding.place is not None or not any(finding.message.startswith(one.message) for one in self.findings):
+        elif finding.place is not None or not any(finding.message.startswith(noted.message) for noted in self.findings):
             self.findings.append(finding)
 
     def add(self, part: ArchiveVerification) -> None:
@@ -239,9 +239,10 @@ class _Verifier:
         else:
             repaired = {place: damage.repaired for place, damage in result.damage.items()}
             result.findings = [
-                one
-                for one in result.findings
-                if one.place not in repaired or subtract_ranges([(one.first, one.end)], repaired[one.place])
+                finding
+                for finding in result.findings
+                if finding.place not in repaired
+                or subtract_ranges([(finding.first, finding.end)], repaired[finding.place])
             ]
 
     async def _confirm(self, check: Callable[[ArchiveVerification], Awaitable[T]]) -> T:
@@ -439,8 +440,13 @@ class _Verifier:
 def _agree(earlier: Amendments, total: Amendments) -> bool:
     """Whether an amendment's sum fits those before it. It may lack erased and replaced keys that have no effect."""
 
-    def outline(one: Amendments) -> object:
-        return one.timelines, one.expiry.first_commit, one.expiry.kept, [key.erasure for key in one.erased]
+    def outline(amendments: Amendments) -> object:
+        return (
+            amendments.timelines,
+            amendments.expiry.first_commit,
+            amendments.expiry.kept,
+            [key.erasure for key in amendments.erased],
+        )
 
     return outline(earlier) == outline(total)
 

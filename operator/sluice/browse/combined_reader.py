@@ -39,7 +39,7 @@ class CombinedReader:
     @property
     def identity(self) -> str:
         """The credentials that have asked Kafka: ``User shop/a``, or ``Users shop/a, shop/b``."""
-        users = sorted(f"{one.user.namespace}/{one.user.name}" for one in self._asked if one.user)
+        users = sorted(f"{session.user.namespace}/{session.user.name}" for session in self._asked if session.user)
         return name_items("User", users) if users else self._session.identity
 
     async def ask(
@@ -130,7 +130,11 @@ class CombinedReader:
     def _count_left_out(self, right: KafkaRight) -> int:
         """The Users for which there was no place when this operation was asked for, on these names or on more."""
         alike = (right.operation, right.resource)
-        counts = (one.left_out for of, one in self._combinations.items() if (of.operation, of.resource) == alike)
+        counts = (
+            combination.left_out
+            for of, combination in self._combinations.items()
+            if (of.operation, of.resource) == alike
+        )
         return max(counts, default=0)
 
     async def _describe_denial(self, right: KafkaRight, effects: list[str]) -> tuple[str, str | None]:

@@ -160,7 +160,11 @@ async def _read_sizes(sources: ListingSources, kafka: CombinedReader) -> dict[tu
     with sources.optional(DESCRIBE_CLUSTER, "sizes are unknown"):
         answers = await kafka.ask(DESCRIBE_CLUSTER, DESCRIBE_CLUSTER.names, lambda admin, _: admin.describe_log_dirs())
         folders = next(iter(answers.values()))
-        return {(one.topic, one.partition, one.broker): one.size_bytes for at in folders for one in at.replicas}
+        return {
+            (replica.topic, replica.partition, replica.broker): replica.size_bytes
+            for at in folders
+            for replica in at.replicas
+        }
     return {}
 
 
@@ -200,7 +204,7 @@ async def _read_access(sources: ListingSources, topic: str) -> tuple[TopicAccess
                 sources.notes.append("Kafka has no authorizer, so every client that connects may read and write")
                 return (TopicAccess("User:*", None, ("*",), ("*",)),)
             access = list_access(topic, next(iter(acls.values())), users)
-            if any(one.user is None for one in access):
+            if any(entry.user is None for entry in access):
                 sources.note_missing_objects("User")
             return access
     sources.note_missing_objects("User")

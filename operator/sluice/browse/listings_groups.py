@@ -136,7 +136,10 @@ async def _find_hidden_offsets(
         for name in consumed.keys() & facts.committed.keys()
         for topic in (facts.topics.keys() & consumed[name]) - {place.topic for place in facts.committed[name]}
     }
-    pairs = {session: {one for one in doubtful if one[0] in part.committed} for session, (part, _) in answers.items()}
+    pairs = {
+        session: {candidate for candidate in doubtful if candidate[0] in part.committed}
+        for session, (part, _) in answers.items()
+    }
     shares = {session: sorted({topic for _, topic in own}) for session, own in pairs.items() if own}
     for session, described in (await kafka.ask_each(shares, KafkaAdmin.each_topic)).items():
         denied = {topic for topic, error in described.errors.items() if is_denied(error)}

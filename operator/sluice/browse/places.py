@@ -124,7 +124,7 @@ async def describe_similar_topics(kube: Kube, namespace: str, cluster: Key, name
     """A sentence that names the namespace's topics with a name like this one; None if one has it, or none is alike."""
     bodies = await _list_permitted(kube, "Topic", namespace)
     names = sorted({_name_in_kafka(body) for body in bodies if cluster in clusters_of(body)})
-    alike = dict.fromkeys([*get_close_matches(name, names, cutoff=0.7), *(one for one in names if name in one)])
+    alike = dict.fromkeys([*get_close_matches(name, names, cutoff=0.7), *(known for known in names if name in known)])
     if name in names or not alike:
         return None
     return f"namespace {namespace} has no Topic {name}: did you mean {' or '.join(list(alike)[:3])}?"
@@ -151,7 +151,7 @@ def find_missing_clusters(clusters: Iterable[Body], objects: Iterable[Body]) -> 
     """
     missing, found = set[Key](), set(map(key_of, clusters))
     for body in objects:
-        reasons = {one.get("reason") for one in (body.get("status") or {}).get("conditions") or ()}
+        reasons = {condition.get("reason") for condition in (body.get("status") or {}).get("conditions") or ()}
         (missing if Reason.CLUSTER_NOT_FOUND in reasons else found).update(clusters_of(body))
     return missing - found
 

@@ -126,7 +126,7 @@ class RecordProducer:
             try:
                 brokers = self._brokers or await self._connect()
                 sent = await asyncio.gather(*(self._send(brokers, n) for n in waiting), return_exceptions=True)
-                for error in sorted(filter(None, sent), key=lambda one: not isinstance(one, InputLineError)):
+                for error in sorted(filter(None, sent), key=lambda failure: not isinstance(failure, InputLineError)):
                     raise error
             except DeniedError as error:
                 raise BrowseError(f"topic {self._topic.name} was deleted, or may no longer be written to") from error

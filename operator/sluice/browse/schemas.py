@@ -55,9 +55,9 @@ async def _add_registered_versions(
         problem = f"The schema registry {error}"
         if status and spec.definition is not None and status.hash == hash_text(own.text):
             versions = [SchemaVersion(own.text, status.id, status.guid, status.version)]
-    fitting = [one for one in versions if one.text.format == spec.format]
-    versions = await asyncio.to_thread(lambda: [apply_options(one, spec) for one in fitting])
-    current = next((one for one in versions if one.id == current_id), versions[-1] if versions else None)
+    fitting = [version for version in versions if version.text.format == spec.format]
+    versions = await asyncio.to_thread(lambda: [apply_options(version, spec) for version in fitting])
+    current = next((version for version in versions if version.id == current_id), versions[-1] if versions else None)
     known = "only the Topic's present version is known" if current else "the Topic's schema isn't known"
     notes = (f"{problem}. So {known}",) if problem else () if current else ("The Topic's subject has no version yet",)
     key = keys and _make_schema(Schema(keys[-1].text.format, "", Framing.CONFLUENT), keys[-1], keys)
@@ -84,7 +84,7 @@ async def _read_subjects(
         client = RegistryClient(partial(RegistryPace().send, send), {}, lambda _: None, str)
         values = await client.read_subject(spec.subject_for(place.name))
         keys = await client.read_subject(f"{place.name}-key") if spec.key_framing is Framing.CONFLUENT else []
-    return [one.version for one in values], [one.version for one in keys]
+    return [registered.version for registered in values], [registered.version for registered in keys]
 
 
 def _make_schema(base: Schema, current: SchemaVersion, versions: list[SchemaVersion]) -> Schema:

@@ -82,8 +82,8 @@ class SearchContext:
             answers = [await list_offsets(brokers, starts, time, stable=False) for time in (0, _NEWEST)]
         # Kafka also names a newest record that it has deleted.
         return [
-            one.timestamp
+            found.timestamp
             for answer in answers
-            for place, one in answer.items()
-            if one.offset >= starts[place] and one.timestamp >= 0
+            for place, found in answer.items()
+            if found.offset >= starts[place] and found.timestamp >= 0
         ]

@@ -117,9 +117,13 @@ class RecordJudge:
         is_cut = room is not None and room < np.count_nonzero(wanted)
         reached = int(columns.offsets[rows[-1]]) + 1 if is_cut else min(batches.next_offset, span.end)
         errors = [error for error in errors if error.offset < reached]
-        first = next((f"offset {one.offset} of partition {span.partition}: {one.reason}" for one in errors), None)
-        compared = [(offset, one) for row, one in mismatches.items() if (offset := columns.offsets[row]) < reached]
-        example = next((f"offset {offset} of partition {span.partition}: {one}" for offset, one in compared), None)
+        first = next((f"offset {error.offset} of partition {span.partition}: {error.reason}" for error in errors), None)
+        compared = [
+            (offset, mismatch) for row, mismatch in mismatches.items() if (offset := columns.offsets[row]) < reached
+        ]
+        example = next(
+            (f"offset {offset} of partition {span.partition}: {mismatch}" for offset, mismatch in compared), None
+        )
         data, shown = memoryview(columns.data), rows[:0] if count_only else rows
         parts = (
             column[shown].tolist() for column in (columns.offsets, columns.timestamps, columns.content, columns.ends)

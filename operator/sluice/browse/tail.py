@@ -59,7 +59,7 @@ async def last_records(
                 keep(number, found.pop(number))
             width *= 4
     by_partition = defaultdict(list)
-    for record in sorted(heapq.nlargest(count, kept, key=_order_by_time), key=lambda one: one.offset):
+    for record in sorted(heapq.nlargest(count, kept, key=_order_by_time), key=lambda record: record.offset):
         by_partition[record.partition].append(record)
     return list(heapq.merge(*by_partition.values(), key=_order_by_time))
 

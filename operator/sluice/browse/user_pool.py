@@ -163,7 +163,7 @@ class UserPool:
     async def aclose(self) -> None:
         """Close all sessions."""
         opened, self._open = self._open, {}
-        await asyncio.gather(*(one.closing.aclose() for one in opened.values()))
+        await asyncio.gather(*(entry.closing.aclose() for entry in opened.values()))
 
     async def _read_directory(self) -> UserDirectory:
         if self._directory is None or self._clock() - self._listed_at > DIRECTORY_SECONDS:
@@ -180,6 +180,6 @@ class UserPool:
 
     async def _close_idle_sessions(self) -> None:
         """Keep a view that stays live for days from collecting the sessions of all Users that it has ever asked."""
-        for name, one in list(self._open.items()):
-            if name != self._first and self._clock() - one.used_at > _IDLE_SECONDS:
+        for name, entry in list(self._open.items()):
+            if name != self._first and self._clock() - entry.used_at > _IDLE_SECONDS:
                 await self._open.pop(name).closing.aclose()

@@ -56,7 +56,7 @@ class TypedPart(NamedTuple):
     @property
     def kinds(self) -> set[type]:
         """The kinds of its ordinary values, apart from null."""
-        return {one.kind for one in drop_rare(self.types)} - {type(None)}
+        return {alternative.kind for alternative in drop_rare(self.types)} - {type(None)}
 
     def replace(self, text: str, *, is_comparison: bool = False) -> TextEdit:
         """The edit that puts another text in its place."""
@@ -88,10 +88,15 @@ def find_nearest(word: str, names: Sequence[str]) -> str | None:
 
 def correct_field(key: TypedPart, name: str, maps: Types, *, follows_dot: bool) -> TextEdit | None:
     """Suggest a field with a similar name, or one with the same name one level down, as in a Debezium envelope."""
-    fields = list(dict.fromkeys(field for one in maps for field in one.fields))
+    fields = list(dict.fromkeys(field for map_type in maps for field in map_type.fields))
     nearest = find_nearest(name, fields)
     if follows_dot and nearest is None:
-        below = ((field, part) for one in maps for field in one.fields[:_MOST_FIELDS] for part in one.find_part(field))
+        below = (
+            (field, part)
+            for map_type in maps
+            for field in map_type.fields[:_MOST_FIELDS]
+            for part in map_type.find_part(field)
+        )
         parents = {field for field, part in below if name in part.fields}
         nearest = f"{parents.pop()}.{name}" if len(parents) == 1 else None
     if nearest is None or (follows_dot and not re.fullmatch(r"[A-Za-z_][\w.]*", nearest, re.ASCII)):
@@ -122,7 +127,7 @@ def _list_corrections(whole: TypedPart, sign: str, field: TypedPart, other: Type
     elif float in field.kinds and value == "NaN" and sign in ("==", "!="):  # NaN alone differs from itself
         yield whole.replace(f"{field.text} {'!=' if sign == '==' else '=='} {field.text}")
     elif other.syntax.kind == "constant":
-        literals = (_convert_constant(value, other.text, one) for one in drop_rare(field.types))
+        literals = (_convert_constant(value, other.text, alternative) for alternative in drop_rare(field.types))
         yield from (other.replace(literal) for literal in literals if literal is not None)
     elif field.kinds <= {int, float} and other.kinds == {str} and is_equality:
         yield field.wrap("string")
@@ -205,12 +210,12 @@ def correct_call(call: TypedPart, arguments: Sequence[TypedPart]) -> TextEdit | 
     if name == "contains" and first.kinds <= {list, dict}:
         return call.replace(f"{arguments[1].text} in {first.text}", is_comparison=True)
     for place, argument in enumerate(arguments):
-        others = [one.types for one in arguments]
+        others = [argument.types for argument in arguments]
         if argument.kinds == {str} and may_call(name, [*others[:place], (ValueType(datetime),), *others[place + 1 :]]):
             return argument.wrap("timestamp")
         is_scalar = argument.kinds.isdisjoint({str, list, dict, CelOptional})
         if is_scalar and may_call(name, [*others[:place], STRING, *others[place + 1 :]]):
             if argument.syntax.kind == "constant":
                 return argument.replace(quote(argument.text))
-            return argument.wrap("enumName" if any(one.names for one in argument.types) else "string")
+            return argument.wrap("enumName" if any(alternative.names for alternative in argument.types) else "string")
     return None

@@ -127,11 +127,11 @@ class _Tracer:
         if node.name in ("int", "uint", "size"):
             return [_Number(True)]
         if node.name == "string":
-            return [replace(one, is_text=True) for one in values if isinstance(one, _Number) and one.division]
-        is_text = any(isinstance(one, _Number) and one.is_text for one in values)
+            return [replace(value, is_text=True) for value in values if isinstance(value, _Number) and value.division]
+        is_text = any(isinstance(value, _Number) and value.is_text for value in values)
         if node.name not in ("+", "-", "*", "/", "%", "double") or not all(parts) or is_text:
             return []
-        division = next((one.division for one in values if isinstance(one, _Number) and one.division), None)
+        division = next((value.division for value in values if isinstance(value, _Number) and value.division), None)
         if node.name != "double" and all(any(map(_may_be_whole, some)) for some in parts):
             return [_Number(True, self._text[node.begin : node.end] if node.name == "/" else division)]
         self._warn_of_division(None, division)
@@ -143,7 +143,7 @@ class _Tracer:
 
     def _trace_macro(self, node: Syntax, scope: _Scope) -> list[_Value]:
         among = self.trace(node.parts[0], scope)
-        items = self._enter([one for one in among if _is_list(one) or _is_open(one)], _ITEM)
+        items = self._enter([value for value in among if _is_list(value) or _is_open(value)], _ITEM)
         results = [self.trace(part, {**scope, node.value: items}) for part in node.parts[1:]]
         for values in results[: -1 if node.name == "map" else None]:
             self.use(values)
@@ -156,11 +156,13 @@ class _Tracer:
         for value in values:
             if isinstance(value, _Built):
                 found += (
-                    one for key, some in value.parts.items() if key == step or _ITEM in (key, step) for one in some
+                    part for key, some in value.parts.items() if key == step or _ITEM in (key, step) for part in some
                 )
             elif isinstance(value, _Source):
-                is_field = any(step in one.fields for one in value.types)
-                if step == _ITEM and any(one.fields for one in value.types):  # a computed key may name any field
+                is_field = any(step in alternative.fields for alternative in value.types)
+                if step == _ITEM and any(
+                    alternative.fields for alternative in value.types
+                ):  # a computed key may name any field
                     self.use([value])
                 found.append(_Source((*value.path, step if is_field else _ITEM), _find_part(value.types, step)))
         return found
@@ -172,13 +174,13 @@ class _Tracer:
             if isinstance(value, _Source):
                 self._read.add(value.path)
             elif isinstance(value, _Built):
-                self.use([one for some in value.parts.values() for one in some])
+                self.use([part for some in value.parts.values() for part in some])
 
     def list_unread(self, path: _Path, types: Types) -> Iterator[str]:
         """The fields at or below ``path`` of which the expression reads nothing."""
         if path in self._read:
             return
-        names = dict.fromkeys(name for one in types for name in one.fields)
+        names = dict.fromkeys(name for alternative in types for name in alternative.fields)
         if not any(read[: len(path)] == path for read in self._read) and (path or not names):
             yield _name(path)
             return
@@ -193,14 +195,14 @@ class _Tracer:
         for value in values:
             self._count()
             if isinstance(value, _Number):
-                kinds = {one.kind for one in target}
+                kinds = {alternative.kind for alternative in target}
                 if value.is_text:
                     if float in kinds and str not in kinds:
                         self._warn(path, f"{value.division} drops the fraction: {DIVISION_ADVICE.partition('; ')[2]}")
                 elif object in kinds or (float in kinds and (self._to_json or int not in kinds)):
                     self._warn_of_division(path, value.division)
             elif is_unknown(target):
-                inner = [one for some in value.parts.values() for one in some] if isinstance(value, _Built) else []
+                inner = [part for some in value.parts.values() for part in some] if isinstance(value, _Built) else []
                 self.write(inner, target, path, outer)
             elif isinstance(value, _Built):
                 self._write_parts(value.kind, value.parts, target, path, outer)
@@ -208,24 +210,30 @@ class _Tracer:
                 self._write_source(value, target, path, outer)
 
     def _write_source(self, value: _Source, target: Types, path: _Path, outer: frozenset[object]) -> None:
-        known = {name for one in target for name in one.names or one.choices or () if isinstance(name, str)}
-        for one in value.types:
-            pair = one.fields, tuple(other.fields for other in target if other.fields)
-            if one.names and known:
+        known = {
+            name
+            for target_type in target
+            for name in target_type.names or target_type.choices or ()
+            if isinstance(name, str)
+        }
+        for alternative in value.types:
+            pair = alternative.fields, tuple(other.fields for other in target if other.fields)
+            if alternative.names and known:
                 self.converted.append(f"{_name(path)} keeps the name of its enum's value, not its number")
-                if missing := [name for name in one.names if not _has_like(name, known)]:
+                if missing := [name for name in alternative.names if not _has_like(name, known)]:
                     self._warn(path, f"the target's enum lacks {', '.join(missing[:5])}, so such records are invalid")
-            elif one.kind in (dict, list) and not (one.fields and pair in outer):
+            elif alternative.kind in (dict, list) and not (alternative.fields and pair in outer):
                 parts: dict[str, list[_Value]] = {
-                    step: [_Source((*value.path, step), _find_part((one,), step))] for step in one.fields or [_ITEM]
+                    step: [_Source((*value.path, step), _find_part((alternative,), step))]
+                    for step in alternative.fields or [_ITEM]
                 }
-                self._write_parts(one.kind, parts, target, path, outer | {pair})
+                self._write_parts(alternative.kind, parts, target, path, outer | {pair})
 
     def _write_parts(
         self, kind: type, parts: Mapping[str, list[_Value]], target: Types, path: _Path, outer: frozenset[object]
     ) -> None:
-        fitting = [one for one in target if one.kind is kind]
-        if (chosen := max(fitting, key=lambda one: _rate_fit(one, parts), default=None)) is None:
+        fitting = [alternative for alternative in target if alternative.kind is kind]
+        if (chosen := max(fitting, key=lambda alternative: _rate_fit(alternative, parts), default=None)) is None:
             return
         first = next(iter(parts.values()), [])
         is_choice = len(parts) == 1 and chosen.fields and parts.keys().isdisjoint((*chosen.fields, _ITEM))
@@ -256,12 +264,12 @@ def _name_step(key: Syntax) -> str:
 
 def _find_part(types: Types, step: str) -> Types:
     name = None if step == _ITEM else step
-    return unite(one.find_part(name) for one in types if one.kind in (dict, list, object))
+    return unite(alternative.find_part(name) for alternative in types if alternative.kind in (dict, list, object))
 
 
 def _has_kind(value: _Value, kind: type) -> bool:
     if isinstance(value, _Source):
-        return any(one.kind is kind for one in value.types)
+        return any(alternative.kind is kind for alternative in value.types)
     return isinstance(value, _Built) and value.kind is kind
 
 

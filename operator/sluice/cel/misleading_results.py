@@ -38,7 +38,7 @@ def find_doubts(node: Syntax, part_of: PartOf, *, is_migration: bool) -> Iterato
             yield f"cuts off the fraction, and can be 1 too low: {_INEXACT}", part_of(number).replace(_add_half(text))
     elif node[:2] == ("call", "timestamp") and len(node.parts) == 1 and not is_migration:  # a migration uses the unit
         count = part_of(node.parts[0])
-        for unit in {one.unit for one in count.types if one.unit}:
+        for unit in {alternative.unit for alternative in count.types if alternative.unit}:
             nanos = NANOS_IN[unit]
             to_seconds = f"* {nanos // _SECOND}" if nanos > _SECOND else f"/ {_SECOND // nanos}"
             yield (
@@ -47,22 +47,24 @@ def find_doubts(node: Syntax, part_of: PartOf, *, is_migration: bool) -> Iterato
             )
     elif node.kind == "operator" and node.name in ("==", "!=", *_ORDERS):
         left, right = map(part_of, node.parts)
-        for one, other in ((left, right), (right, left)):
-            yield from _find_in_comparison(part_of(node), one, other, part_of)
+        for operand, other in ((left, right), (right, left)):
+            yield from _find_in_comparison(part_of(node), operand, other, part_of)
 
 
-def _find_in_comparison(whole: TypedPart, one: TypedPart, other: TypedPart, part_of: PartOf) -> Iterator[Doubt]:
-    sign, node = whole.syntax.name, one.syntax
+def _find_in_comparison(whole: TypedPart, operand: TypedPart, other: TypedPart, part_of: PartOf) -> Iterator[Doubt]:
+    sign, node = whole.syntax.name, operand.syntax
     if node.kind == "operator" and node.name in _ARITHMETIC:
         kinds, other_kinds = _list_operand_kinds(node, part_of), _list_operand_kinds(other.syntax, part_of)
         if node.name != "/" and sign not in _ORDERS and float in kinds:
-            edit = one.replace(f"int({_add_half(one.text)})") if other_kinds == {int} else None
+            edit = operand.replace(f"int({_add_half(operand.text)})") if other_kinds == {int} else None
             yield f"can miss equal amounts: {_INEXACT}", edit
         elif node.name == "/" and _is_whole(node, part_of) and float in other_kinds:
             divisor = part_of(node.parts[1])
             edit = divisor.replace(f"{divisor.text}.0") if divisor.text.isdigit() else divisor.wrap("double")
             yield "divides whole numbers, which drops the fraction: 1999 / 100 is 19", edit
-    elif sign in _ORDERS and node.kind == "lookup" and one.kinds <= {str, object} and _is_time_as_text(other.syntax):
+    elif (
+        sign in _ORDERS and node.kind == "lookup" and operand.kinds <= {str, object} and _is_time_as_text(other.syntax)
+    ):
         first, second = (part_of(part).text for part in whole.syntax.parts)
         edit = whole.replace(f"timestamp({first}) {sign} timestamp({second})", is_comparison=True)
         yield "compares text, which is wrong for times in another zone or with other digits", edit

@@ -170,8 +170,8 @@ def are_equal(scope: Scope, a: Any, b: Any, text: str = "") -> bool:
             return False
         spend(scope, 4 * len(a))
         if kind is dict:
-            return all(is_in(scope, key, b) and are_equal(scope, one, b[key], text) for key, one in a.items())
-        return all(are_equal(scope, one, other, text) for one, other in zip(a, b, strict=True))
+            return all(is_in(scope, key, b) and are_equal(scope, value, b[key], text) for key, value in a.items())
+        return all(are_equal(scope, item, other, text) for item, other in zip(a, b, strict=True))
     if (kind is str or kind is bytes) and len(a) == len(b) > 1024:
         spend(scope, len(a) // 1024)
     return bool(a == b)
@@ -235,7 +235,7 @@ def _has_item(scope: Scope, item: Any, among: list[Any]) -> bool:
         if _ENUMS.isdisjoint(map(type, among)):
             return False
     spend(scope, 2 * len(among))
-    return any(are_equal(scope, item, one) for one in among)
+    return any(are_equal(scope, item, member) for member in among)
 
 
 def find_key(scope: Scope, item: Any, among: dict[Any, Any]) -> Any:
@@ -502,9 +502,9 @@ def export_result(scope: Scope, value: Any) -> Any:
     kind = type(value)
     spend(scope, COLLECTION_STEPS if kind in (dict, list) else 4 + (len(value) // 4 if kind in (str, bytes) else 0))
     if kind is dict:
-        return {export_result(scope, key): export_result(scope, one) for key, one in value.items()}
+        return {export_result(scope, key): export_result(scope, item) for key, item in value.items()}
     if kind is list:
-        return [export_result(scope, one) for one in value]
+        return [export_result(scope, item) for item in value]
     if kind is CelOptional or kind is CelType:
         raise NotEvaluatedError(f"its result holds a value of the type {name_type(value)}, which no record can")
     return int(value) if kind is UInt else value

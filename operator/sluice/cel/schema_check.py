@@ -70,13 +70,17 @@ class ValueSchemas:
         expression can then receive values of any version.
         """
         known = [schema for schema in schemas if schema]
-        plain = [one for one in known if is_plain_json(one) or (is_for_ids and one.format == SchemaFormat.JSON_SCHEMA)]
+        plain = [
+            schema
+            for schema in known
+            if is_plain_json(schema) or (is_for_ids and schema.format == SchemaFormat.JSON_SCHEMA)
+        ]
         return cls(
             [
                 *(schema.text if schema else None for schema in schemas),
-                *(v.text for one in plain for v in one.versions),
+                *(v.text for schema in plain for v in schema.versions),
             ],
-            [version.text for one in known for version in one.versions],
+            [version.text for schema in known for version in schema.versions],
             is_unvalidated=bool(plain) and not is_for_ids,
         )
 
@@ -120,7 +124,7 @@ def _find_in_migration(text: str, value: Types) -> list[TypeFinding]:
 def _find_in_path(path: str, value: Types) -> list[TypeFinding]:
     tree = CelParser(path, VARIABLES).tree
     types, findings = find_path_types(path, tree, value)
-    if not findings and not any(one.kind in _ID_KINDS for one in drop_rare(types)):
+    if not findings and not any(alternative.kind in _ID_KINDS for alternative in drop_rare(types)):
         why = f"{path} is {describe_types(types)}, but an id has to be a string, bytes or a whole number"
         return [TypeFinding(tree, FixedResult.ERROR, why, is_decisive=True)]
     return findings
@@ -131,9 +135,9 @@ def _judge(text: str, schemas: ValueSchemas, find: _Find, *, is_migration: bool)
         findings = find(text, schemas.types)
     except (ValueError, RecursionError):  # invalid syntax, or a chain of hundreds of operators
         return ExpressionVerdict()
-    if any(one.result is not None for one in findings):
+    if any(finding.result is not None for finding in findings):
         findings = _allow_for_other_versions(text, findings, schemas, find, is_migration=is_migration)
-    if refused := [one for one in findings if one.result is not None]:
+    if refused := [finding for finding in findings if finding.result is not None]:
         refusal = _word(text, refused, schemas, find)
         # Suggest dyn() only if it would help. A finding that remains without the schema is about another variable.
         if schemas.is_unvalidated and len(find(text, ANY)) < len(findings):
@@ -151,29 +155,31 @@ def _allow_for_other_versions(
     selection always receives values in the current version, so it only applies to fields that don't exist there.
     """
     elsewhere: set[tuple[int, int]] = set()
-    places = {(one.syntax.begin, one.syntax.end) for one in findings if is_migration or one.is_about_field}
+    places = {
+        (finding.syntax.begin, finding.syntax.end) for finding in findings if is_migration or finding.is_about_field
+    }
     for types in schemas.other_types if places else ():
-        there = [one.syntax for one in find(text, types) if one.result is not None]
+        there = [finding.syntax for finding in find(text, types) if finding.result is not None]
         # A mistake inside a part makes the part's type unknown, so the part isn't proved right for that version.
-        elsewhere |= {at for at in places if not any(at[0] <= one.begin and one.end <= at[1] for one in there)}
+        elsewhere |= {at for at in places if not any(at[0] <= node.begin and node.end <= at[1] for node in there)}
     shape = "the version that wrote it" if is_migration else "the current version"
     note = f" (this fits another version of the schema, but a value has the shape of {shape})"
     return [
-        one._replace(result=one.result if one.is_decisive else None, message=one.message + note)
-        if one.result is not None and (one.syntax.begin, one.syntax.end) in elsewhere
-        else one
-        for one in findings
+        finding._replace(result=finding.result if finding.is_decisive else None, message=finding.message + note)
+        if finding.result is not None and (finding.syntax.begin, finding.syntax.end) in elsewhere
+        else finding
+        for finding in findings
     ]
 
 
 def _word(text: str, findings: Sequence[TypeFinding], schemas: ValueSchemas, find: _Find) -> str:
-    messages = list(dict.fromkeys(one.message for one in findings))
+    messages = list(dict.fromkeys(finding.message for finding in findings))
     more = [f"and there are {len(messages) - _MOST_FINDINGS} more"] if len(messages) > _MOST_FINDINGS + 1 else []
     said = "; ".join([*messages[:_MOST_FINDINGS], *more] if more else messages)
     corrected = correct_expression(text, findings, lambda other: find(other, schemas.types))
     if corrected is not None and len(corrected) <= _LONGEST_SHOWN and "\n" not in corrected.strip():
         return f"{said}. Did you mean: {corrected.strip()}"
-    edits = [one.edit for one in findings[:_MOST_FINDINGS] if one.edit and corrected is not None]
+    edits = [finding.edit for finding in findings[:_MOST_FINDINGS] if finding.edit and corrected is not None]
     changes = ", and ".join(dict.fromkeys(f"{edit.text} in place of {text[edit.begin : edit.end]}" for edit in edits))
     return f"{said}. Did you mean {changes}" if changes else said
 
@@ -182,15 +188,17 @@ def correct_expression(
     text: str, findings: Sequence[TypeFinding], find: Callable[[str], list[TypeFinding]]
 ) -> str | None:
     """Apply the findings' edits. Return None if the result would still be rejected, or would get a new warning."""
-    known = {one.message for one in find(text) if one.result is None} - {one.message for one in findings}
+    known = {finding.message for finding in find(text) if finding.result is None} - {
+        finding.message for finding in findings
+    }
     for _ in range(_MOST_ROUNDS):
         # Edit from right to left, so that the positions of the remaining edits stay valid.
-        edits, limit = sorted({one.edit for one in findings if one.edit}, reverse=True), len(text)
+        edits, limit = sorted({finding.edit for finding in findings if finding.edit}, reverse=True), len(text)
         for edit in edits:
             if edit.end <= limit:  # an edit that overlaps another is made in the next round
                 text, limit = edit.apply(text), edit.begin
         try:
-            findings = [one for one in find(text) if one.message not in known]
+            findings = [finding for finding in find(text) if finding.message not in known]
         except (ValueError, RecursionError):
             return None
         if not edits or not findings:

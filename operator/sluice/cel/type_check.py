@@ -106,10 +106,10 @@ class _TypeChecker:
         self.findings: list[TypeFinding] = []
         self._text = text
         self._visited: dict[int, TypedPart] = {}
-        self._uses = Counter(self._get_text(one) for one in tree.walk() if one.kind in ("lookup", "variable"))
+        self._uses = Counter(self._get_text(node) for node in tree.walk() if node.kind in ("lookup", "variable"))
         # An expression that calls type(x) expects x to have several types, and may have a branch for each. The checker
         # doesn't follow branches, so it treats the type of x as unknown everywhere.
-        calls = (one for one in tree.walk() if one.kind == "call" and one.name == "type")
+        calls = (node for node in tree.walk() if node.kind == "call" and node.name == "type")
         self._probed = {self._get_text(part) for call in calls for part in call.parts}
 
     def _get_text(self, syntax: Syntax) -> str:
@@ -150,7 +150,7 @@ class _TypeChecker:
 
     def _visit_all(self, nodes: Sequence[Syntax], scope: _Scope, need: _Need) -> list[TypedPart]:
         """Visit the operands of an operation that fails if one of them does."""
-        return [self.visit(one, scope, _Need.NOTHING if need is _Need.NOTHING else _Need.VALUE) for one in nodes]
+        return [self.visit(node, scope, _Need.NOTHING if need is _Need.NOTHING else _Need.VALUE) for node in nodes]
 
     def visit_condition(self, node: Syntax, scope: _Scope, need: _Need) -> None:
         part = self.visit(node, scope, need)
@@ -176,14 +176,16 @@ class _TypeChecker:
         """Return the types of ``parent[key]``. If the key can't exist, report that ``node`` has this ``result``."""
         within = parent.types
         if parent.kinds == {CelOptional}:
-            within = unite(one.find_part(None) for one in within)
-        if any(one.kind in (object, CelOptional) for one in within):
+            within = unite(alternative.find_part(None) for alternative in within)
+        if any(alternative.kind in (object, CelOptional) for alternative in within):
             return ANY
         name = key.syntax.value if key.syntax.kind == "constant" and isinstance(key.syntax.value, str) else None
-        containers = [one for one in within if one.kind in (dict, list)]
-        fitting = tuple(one for one in containers if rules.may_be_equal(key.types, _get_key_types(one)))
-        found = unite(one.find_part(name if one.kind is dict else None) for one in fitting)
-        fields = list(dict.fromkeys(field for one in fitting for field in one.fields))
+        containers = [alternative for alternative in within if alternative.kind in (dict, list)]
+        fitting = tuple(
+            container for container in containers if rules.may_be_equal(key.types, _get_key_types(container))
+        )
+        found = unite(container.find_part(name if container.kind is dict else None) for container in fitting)
+        fields = list(dict.fromkeys(field for container in fitting for field in container.fields))
         # The schema either rules the name out, or (as JSON Schema often does) allows it without declaring it. A map
         # without any declared fields is meant to have arbitrary keys, and gets no warning.
         if name is not None and fitting and name not in fields and (not found or (fields and is_unknown(found))):
@@ -195,7 +197,7 @@ class _TypeChecker:
                 self._report(node, need, result, why, edit, is_about_field=True)
         elif not fitting:
             why = f"{parent.text} is {rules.describe_types(within)}"
-            if any(one.kind is list for one in containers) and name is not None:
+            if any(container.kind is list for container in containers) and name is not None:
                 why += f": test its items, as in {parent.text}.exists(item, has(item.{name}))"
             elif containers:
                 why += f", and each of its keys is {rules.describe_kinds(_get_key_types(containers[0]))}"
@@ -211,9 +213,9 @@ class _TypeChecker:
             otherwise = self.visit(node.parts[1], scope, _Need.NOTHING)
             if node.name == "or" or first.kinds != {CelOptional}:
                 return ANY
-            return unite([*(one.find_part(None) for one in first.types), otherwise.types])
+            return unite([*(alternative.find_part(None) for alternative in first.types), otherwise.types])
         arguments = self._visit_all(node.parts, scope, need)
-        types, whole = [one.types for one in arguments], self._make_part(node)
+        types, whole = [argument.types for argument in arguments], self._make_part(node)
         if not rules.may_call(node.name, types):
             why = _describe_operands(*arguments)
             self._report(node, need, FixedResult.ERROR, why, corrections.correct_call(whole, arguments))
@@ -238,8 +240,8 @@ class _TypeChecker:
         parent, key = self._visit_all(field.parts, scope, need)
         inner_need = _Need.NOTHING if is_negated else need
         found = self._look_up(call, inner_need, FixedResult.FALSE, parent, key, follows_dot=True)
-        maps = [one for one in parent.types if one.kind is dict]
-        if parent.kinds == {dict} and all(key.syntax.value in one.always_set for one in maps):
+        maps = [alternative for alternative in parent.types if alternative.kind is dict]
+        if parent.kinds == {dict} and all(key.syntax.value in map_type.always_set for map_type in maps):
             text, is_nullable = self._get_text(field), rules.may_be_equal(found, NULL)
             why = f"the field is there even if it is {'null' if is_nullable else 'empty or zero'}"
             edit = self._make_part(node).replace(f"{text} {'==' if is_negated else '!='} null", is_comparison=True)
@@ -320,7 +322,9 @@ class _TypeChecker:
                 self._report(node, need, FixedResult.ERROR, why, edit)
             return
         for enum, other in ((left, right), (right, left)):
-            names = next((one.names for one in enum.types if one.kind is str and one.names), ())
+            names = next(
+                (alternative.names for alternative in enum.types if alternative.kind is str and alternative.names), ()
+            )
             if names and other.kinds == {str} and other.syntax.kind == "constant":
                 edit = other.replace(str(names.index(other.syntax.value))) if other.syntax.value in names else None
                 self._doubt(node, "compares alphabetically, and not by the order of the enum's names", edit)
@@ -332,12 +336,12 @@ class _TypeChecker:
             self._report(node, need, FixedResult.ERROR, f"{_describe_operands(among)}, not a list or a map", edit)
         elif among.kinds == {dict}:
             self._look_up(node, need, FixedResult.FALSE, among, item, follows_dot=False)
-        elif among.syntax.kind == "list" and all(one.kind == "constant" for one in among.syntax.parts):
-            for one in among.syntax.parts if item.syntax.kind != "constant" else ():
-                entry = self._make_part(one, rules.make_constant_type(one.value))
-                if one.value is not None and not rules.may_be_equal(item.types, entry.types):
+        elif among.syntax.kind == "list" and all(part.kind == "constant" for part in among.syntax.parts):
+            for member in among.syntax.parts if item.syntax.kind != "constant" else ():
+                entry = self._make_part(member, rules.make_constant_type(member.value))
+                if member.value is not None and not rules.may_be_equal(item.types, entry.types):
                     edit = corrections.correct_comparison(whole, "in", item, entry)
-                    self._report(one, need, FixedResult.UNMATCHED, _describe_operands(item, entry), edit)
+                    self._report(member, need, FixedResult.UNMATCHED, _describe_operands(item, entry), edit)
         elif not rules.may_be_equal(item.types, members := _find_members(among.types)):
             each = TypedPart(among.syntax, f"each item of {among.text}", members)
             edit = corrections.correct_comparison(whole, "in", each, item) if item.syntax.kind == "constant" else None
@@ -351,9 +355,9 @@ def _get_key_types(container: ValueType) -> Types:
 def _find_members(types: Types) -> Types:
     """Return the types that a macro or ``in`` iterates over: the items of a list, and the keys of a map."""
     members = (
-        one.find_part(None) if one.kind in (list, object) else _get_key_types(one)
-        for one in types
-        if one.kind in (list, dict, object)
+        alternative.find_part(None) if alternative.kind in (list, object) else _get_key_types(alternative)
+        for alternative in types
+        if alternative.kind in (list, dict, object)
     )
     return unite(members) or ANY
 
@@ -364,14 +368,17 @@ def _list(fields: Sequence[str]) -> str:
 
 def _describe_operands(*operands: TypedPart) -> str:
     """Describe operands, as in "value.id is a string, and 17 is a number". Omit a constant whose type is right."""
-    varying = [one for one in operands if one.syntax.kind != "constant"]
-    kinds = {kind for one in varying for kind in one.kinds}
+    varying = [operand for operand in operands if operand.syntax.kind != "constant"]
+    kinds = {kind for operand in varying for kind in operand.kinds}
     kinds |= {int, float} if kinds & {int, float} else set()
-    kinds |= {int, str} if any(alternative.names for one in varying for alternative in one.types) else set()
-    described = [f"{one.text} is {rules.describe_types(one.types)}" for one in varying]
-    constants = (one for one in operands if one.syntax.kind == "constant" and not one.kinds & kinds)
-    described += (f"{one.text} is {rules.describe_kinds(one.types)}" for one in constants)
+    kinds |= {int, str} if any(alternative.names for operand in varying for alternative in operand.types) else set()
+    described = [f"{operand.text} is {rules.describe_types(operand.types)}" for operand in varying]
+    constants = (operand for operand in operands if operand.syntax.kind == "constant" and not operand.kinds & kinds)
+    described += (f"{operand.text} is {rules.describe_kinds(operand.types)}" for operand in constants)
     if bytes in kinds:
-        described += filter(None, (corrections.describe_base64(one.syntax.value) for one in operands))
-    counts_time = {frozenset(one.kinds - {float}) for one in varying} == {frozenset({int}), frozenset({datetime})}
+        described += filter(None, (corrections.describe_base64(operand.syntax.value) for operand in operands))
+    counts_time = {frozenset(operand.kinds - {float}) for operand in varying} == {
+        frozenset({int}),
+        frozenset({datetime}),
+    }
     return ", and ".join(described) + (_TIME_AS_NUMBER if counts_time else "")

@@ -94,7 +94,7 @@ def make_constant_type(value: Any) -> Types:
 
 def make_optional_type(inner: Types) -> Types:
     """The type of ``a.?b``, in which null counts as absent."""
-    present = tuple(one for one in inner if one.kind is not type(None)) or ANY
+    present = tuple(alternative for alternative in inner if alternative.kind is not type(None)) or ANY
     return (ValueType(CelOptional, find_part=lambda _: present),)
 
 
@@ -109,18 +109,18 @@ def _apply_to_samples(sign: str, left: type, right: type) -> Any:
 
 def _add_enum_forms(types: Types) -> Iterator[ValueType]:
     """Yield the types. An enum equals both its names and its numbers, so yield its other form too."""
-    for one in types:
-        yield one
-        if one.names and one.kind is int:
-            yield ValueType(str, choices=one.names)
-        elif one.names:
-            yield ValueType(int, choices=tuple(range(len(one.names))))
+    for alternative in types:
+        yield alternative
+        if alternative.names and alternative.kind is int:
+            yield ValueType(str, choices=alternative.names)
+        elif alternative.names:
+            yield ValueType(int, choices=tuple(range(len(alternative.names))))
 
 
 def _may_have_same_value(left: ValueType, right: ValueType) -> bool:
     if left.choices is not None and right.choices is not None:
         # CEL compares a whole number with a double as doubles.
-        first, second = ({float(v) if one.kind is int else v for v in one.choices or ()} for one in (left, right))
+        first, second = ({float(v) if side.kind is int else v for v in side.choices or ()} for side in (left, right))
         return not first.isdisjoint(second)
     few, other = (left, right) if left.choices is not None else (right, left)
     return few.choices is None or any(map(other.allows, few.choices))
@@ -163,25 +163,27 @@ def may_call(name: str, arguments: Sequence[Types]) -> bool:
         return True
 
     def takes(wanted: type, given: Types) -> bool:
-        return any(issubclass(wanted, one.kind) and (wanted, one.kind) != (bool, int) for one in given)
+        return any(
+            issubclass(wanted, alternative.kind) and (wanted, alternative.kind) != (bool, int) for alternative in given
+        )
 
     return any(all(map(takes, kinds, arguments)) for kinds in overloads)
 
 
 def find_call_result(name: str, arguments: Sequence[Types]) -> Types:
     """The types of a function's result."""
-    given = [one for types in arguments[:1] for one in types if one.kind is not type(None)]
-    if given and all(one.names for one in given):
+    given = [alternative for types in arguments[:1] for alternative in types if alternative.kind is not type(None)]
+    if given and all(alternative.names for alternative in given):
         if name == "enumName":
-            return tuple(ValueType(str, choices=one.names) for one in given)
-        if name == "string" and all(one.kind is int for one in given):
+            return tuple(ValueType(str, choices=alternative.names) for alternative in given)
+        if name == "string" and all(alternative.kind is int for alternative in given):
             return _ENUM_DIGITS
     return _RESULTS.get(name, ANY)
 
 
 def drop_rare(types: Types) -> Types:
     """Remove the types that only unusual values have (see `ValueType.is_rare`)."""
-    return tuple(one for one in types if not one.is_rare)
+    return tuple(alternative for alternative in types if not alternative.is_rare)
 
 
 def list_names(names: Sequence[str]) -> str:
@@ -192,18 +194,20 @@ def list_names(names: Sequence[str]) -> str:
 
 def describe_kinds(types: Types) -> str:
     """The kinds of types in words, such as "a string or null"."""
-    return " or ".join(dict.fromkeys(_WORDS[one.kind] for one in drop_rare(types)))
+    return " or ".join(dict.fromkeys(_WORDS[alternative.kind] for alternative in drop_rare(types)))
 
 
 def describe_types(types: Types) -> str:
     """Types in words, with the names of enums."""
 
-    def describe(one: ValueType) -> str:
-        if one.names:
-            return f"an enum with the names {list_names(one.names)}"
-        if one.choices and one.kind is str:
-            choices = list_names([repr(choice) for choice in one.choices])
-            return f"one of {choices}" if len(one.choices) > 1 else choices
-        return one.words or _WORDS[one.kind]
+    def describe(value_type: ValueType) -> str:
+        if value_type.names:
+            return f"an enum with the names {list_names(value_type.names)}"
+        if value_type.choices and value_type.kind is str:
+            choices = list_names([repr(choice) for choice in value_type.choices])
+            return f"one of {choices}" if len(value_type.choices) > 1 else choices
+        return value_type.words or _WORDS[value_type.kind]
 
-    return " or ".join(dict.fromkeys(map(describe, sorted(drop_rare(types), key=lambda one: one.kind is type(None)))))
+    return " or ".join(
+        dict.fromkeys(map(describe, sorted(drop_rare(types), key=lambda alternative: alternative.kind is type(None))))
+    )

@@ -64,8 +64,8 @@ def list_completions(command: Any, words: Sequence[str], typed: str) -> list[str
     if isinstance(command, TyperGroup):
         if words[-1:] in (["-n"], ["--namespace"], ["--context"]):
             return _offer(_list_names(words[-1], "", _read_words([], words[:-1])[0], typed), typed)
-        shown = {name: one for name, one in command.commands.items() if not one.hidden}
-        return _offer([f"{name}\t{one.get_short_help_str()}" for name, one in shown.items()], typed)
+        shown = {name: subcommand for name, subcommand in command.commands.items() if not subcommand.hidden}
+        return _offer([f"{name}\t{subcommand.get_short_help_str()}" for name, subcommand in shown.items()], typed)
     options = [param for param in command.params if param.param_type_name == "option" and not param.hidden]
     if typed.startswith("--") and "=" in typed:
         flag, _, typed = typed.partition("=")
@@ -74,11 +74,13 @@ def list_completions(command: Any, words: Sequence[str], typed: str) -> list[str
     if "--" in words:
         return [_FILES]
     if param is None and typed.startswith("-"):
-        flags = [f"{flag}\t{(one.help or '').partition('. ')[0]}" for one in options for flag in one.opts]
+        flags = [f"{flag}\t{(option.help or '').partition('. ')[0]}" for option in options for flag in option.opts]
         return _offer([*flags, "--help\tShow the help."], typed)
     if param is None:
-        expected = [one for one in command.params if one.param_type_name == "argument"]
-        param = next((one for n, one in enumerate(expected) if n == len(arguments) or one.nargs == -1), None)
+        expected = [parameter for parameter in command.params if parameter.param_type_name == "argument"]
+        param = next(
+            (parameter for n, parameter in enumerate(expected) if n == len(arguments) or parameter.nargs == -1), None
+        )
     return [_NO_FILES] if param is None else _complete_value(command, param, given, arguments, typed)
 
 
@@ -105,7 +107,7 @@ def _complete_value(command: Any, param: Any, given: Mapping[str, str], argument
         return _offer([str(choice) for choice in choices], typed)
     if metavar in ("FILE", "FOLDER", "PATH") or what in ("--config", "--file", "--key-file", "--bundle"):
         return [_FILES]
-    if all(one.name != "context" for one in command.params) or (command.name, what) == ("create", "JOB"):
+    if all(parameter.name != "context" for parameter in command.params) or (command.name, what) == ("create", "JOB"):
         return [_NO_FILES]  # the command needs no Kubernetes, or the name is a new one
     if metavar == "TIME":
         return [_NO_FILES]
@@ -153,4 +155,4 @@ def _ask_kubectl(given: Mapping[str, str], *words: str) -> list[str]:
 
 
 def _offer(candidates: Sequence[str], typed: str) -> list[str]:
-    return [*(one for one in dict.fromkeys(candidates) if one.startswith(typed)), _NO_FILES]
+    return [*(candidate for candidate in dict.fromkeys(candidates) if candidate.startswith(typed)), _NO_FILES]

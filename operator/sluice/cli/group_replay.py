@@ -123,7 +123,9 @@ def run_group_replay(
     trial = _try_replay(request, namespace, context)
     if (why := _find_refusal(request, trial)) is not None:
         flags = [flag for field, flag in _FLAGS.items() if field in why]
-        return print_failure(f"nothing was changed: {why}" + "".join(f". The flag for that is {one}" for one in flags))
+        return print_failure(
+            f"nothing was changed: {why}" + "".join(f". The flag for that is {flag}" for flag in flags)
+        )
     if not is_finished_dry_run(trial):
         typer.echo(f"there is no plan yet: {describe_after_phase(trial)}", err=True)
     if dead_letter_topic is not None and (plan := trial.status.plan) is not None:

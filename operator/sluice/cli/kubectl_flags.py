@@ -163,7 +163,9 @@ class KubectlGroup(QuickCommand, TyperGroup):
         name = next((name for name, words in _SYNONYMS.items() if word in words), word)
         if name in self.commands:
             return " ".join(filter(None, ("kubectl sluice", group, name)))
-        below = [f"{sub} {name}" for sub, one in self.commands.items() if name in getattr(one, "commands", ())]
+        below = [
+            f"{sub} {name}" for sub, subgroup in self.commands.items() if name in getattr(subgroup, "commands", ())
+        ]
         if below and word not in _KUBECTL_COMMANDS:
             return ", or ".join(f"kubectl sluice {words}" for words in below)
         if word in _KUBECTL_COMMANDS:

@@ -93,10 +93,16 @@ def format_objects(bodies: Sequence[Body], *, with_namespace: bool) -> str:
     """The table of ``sluice status``: a row for each object, and a further row for each further problem."""
     rows, now = [], datetime.now(UTC)
     for body in bodies:
-        one, ready = summarise_object(body, now), ready_condition(body).get("status", "Unknown")
-        own, troubles = (one.reason, one.message or ""), [(each.reason, each.message or "") for each in one.troubles]
+        summary, ready = summarise_object(body, now), ready_condition(body).get("status", "Unknown")
+        own, troubles = (
+            (summary.reason, summary.message or ""),
+            [(each.reason, each.message or "") for each in summary.troubles],
+        )
         says_nothing = own in troubles or (troubles and own == (Reason.READY, ""))
-        rows += [(one.namespace, one.kind, one.name, ready, *why) for why in ([] if says_nothing else [own]) + troubles]
+        rows += [
+            (summary.namespace, summary.kind, summary.name, ready, *why)
+            for why in ([] if says_nothing else [own]) + troubles
+        ]
     first = 0 if with_namespace else 1
     headings = ("NAMESPACE", "KIND", "NAME", "READY", "REASON", "MESSAGE")
     return format_table(headings[first:], (row[first:] for row in rows), wrap_last=True)
@@ -137,8 +143,9 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
     ]
     yield "Cluster", f"{own.namespace}/{own.name}: {', '.join(filter(None, facts))}"
     ends = [
-        f"{one.expires:%Y-%m-%d} {one.what}" + (f" (renewal on {one.renew_at:%Y-%m-%d})" if one.renew_at else "")
-        for one in cluster.certificates
+        f"{certificate.expires:%Y-%m-%d} {certificate.what}"
+        + (f" (renewal on {certificate.renew_at:%Y-%m-%d})" if certificate.renew_at else "")
+        for certificate in cluster.certificates
     ]
     lists = {
         "Nodes": [
@@ -171,8 +178,12 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
     async def try_kafka(namespace: str, cluster: Key) -> GroupListing:
         need = KafkaNeed(KafkaAction.DESCRIBE)
         try:
-            async with asyncio.timeout(LAG_SECONDS), turns, open_session(kube, namespace, cluster, need, None) as one:
-                return await read(one, namespace, cluster)
+            async with (
+                asyncio.timeout(LAG_SECONDS),
+                turns,
+                open_session(kube, namespace, cluster, need, None) as session,
+            ):
+                return await read(session, namespace, cluster)
         except TimeoutError:
             cause = (
                 f"{cluster} didn't answer within {format_duration(LAG_SECONDS)}. kubectl sluice group list waits longer"

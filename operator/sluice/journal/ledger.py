@@ -159,7 +159,7 @@ class LedgerEntry:
         rules = more.pop(_RULES, None)
         has_ended = self.state not in (LedgerState.PLANNED, LedgerState.STARTED)
         invalid = [*map(_serialize_invalid_record, self.invalid_records)]
-        problems = [one.model_dump(mode="json", by_alias=True, exclude_none=True) for one in self.problems]
+        problems = [problem.model_dump(mode="json", by_alias=True, exclude_none=True) for problem in self.problems]
         return compact_json(
             {
                 "state": self.state.value,

@@ -239,7 +239,14 @@ class RegistryClient:
         return memory
 
     async def _get_version(self, subject: str, number: int | None) -> SchemaVersion | None:
-        return next((one.version for one in await self.read_subject(subject) if one.version.number == number), None)
+        return next(
+            (
+                registered.version
+                for registered in await self.read_subject(subject)
+                if registered.version.number == number
+            ),
+            None,
+        )
 
     async def _locate(
         self, subject: str, text: SchemaText, permit: Callable[[str], None] | None, path: tuple[str, ...]
@@ -247,15 +254,15 @@ class RegistryClient:
         """The number of a text in a subject. With ``permit`` it is registered if it is missing."""
         if (known := self._located.get((subject, text))) or ((subject, text) in self._located and not permit):
             return known
-        live = [one for one in reversed(await self.read_subject(subject)) if not one.is_deleted]
+        live = [registered for registered in reversed(await self.read_subject(subject)) if not registered.is_deleted]
         memory = self._memory.setdefault(subject, SubjectMemory())
-        if (number := memory.numbers.get(text)) in {one.version.number for one in live}:
+        if (number := memory.numbers.get(text)) in {registered.version.number for registered in live}:
             return number
         imports, needed = dict(text.imports), list_direct_imports(text)
         if circle := set(needed) & set(path):
             raise RegistryRefusedError(f"can't store imports that refer to each other, as {min(circle)} does")
         # References are part of a version's identity, with their order and subjects. So those in use are tried first.
-        used = [tuple(reference[:2] for reference in one.references) for one in live]
+        used = [tuple(reference[:2] for reference in registered.references) for registered in live]
         fitting = [pairs for pairs in used if set(needed) <= dict(pairs).keys() <= imports.keys() - set(path)]
         subjects = {name: where for pairs in reversed(used) for name, where in pairs}
         own = tuple((name, subjects.get(name) or self._name_subject(name)) for name in needed)
@@ -317,7 +324,7 @@ class RegistryClient:
                 continue  # deleted for good: this version can't be compiled, but the others can
             # Where two files refer to one name in different versions, the nearer reference counts.
             imports.setdefault(name, referenced.version.text.definition)
-            references += [one for one in referenced.references if one not in references]
+            references += [reference for reference in referenced.references if reference not in references]
         text = replace(found.version.text, imports=tuple(sorted(imports.items())))
         subjects = frozenset(where for _, where, _ in references)
         return replace(found, version=replace(found.version, text=text), subjects=subjects)

@@ -57,9 +57,13 @@ class SupervisorClient:
         try:
             return [
                 StrayFolder(
-                    str(one["name"]), str(one["topic"]), int(one["partition"]), str(one["topicId"]), int(one["bytes"])
+                    str(folder["name"]),
+                    str(folder["topic"]),
+                    int(folder["partition"]),
+                    str(folder["topicId"]),
+                    int(folder["bytes"]),
                 )
-                for one in answer
+                for folder in answer
             ]
         except (KeyError, TypeError, ValueError) as error:
             raise SupervisorError("its answer isn't a list of folders") from error

@@ -42,7 +42,7 @@ class ObjectCounter(Collector):
     def count(self, owner: Key, labels: Sequence[str]) -> None:
         """Add one to the series with these label values."""
         now = time.monotonic()
-        self._series = {key: one for key, one in self._series.items() if _is_within(one, _REMEMBERED_FOR, now)}
+        self._series = {key: series for key, series in self._series.items() if _is_within(series, _REMEMBERED_FOR, now)}
         series = self._series.setdefault(tuple(labels), _Series(str(owner)))
         series.value += 1
         series.deleted_at = None

@@ -116,8 +116,13 @@ def find_broken_rules(body: Body, old: Body | None) -> list[FieldFault]:
     """The CRD's rules that an object or its change breaks. Both have passed `apply_crd`."""
     schema = _load_schema(body["kind"])[0]
     new, before = (
-        one and {"metadata": {"name": one["metadata"]["name"]}, "spec": one["spec"], "status": one.get("status", {})}
-        for one in (body, old)
+        version
+        and {
+            "metadata": {"name": version["metadata"]["name"]},
+            "spec": version["spec"],
+            "status": version.get("status", {}),
+        }
+        for version in (body, old)
     )
     return list(_check_rules(schema, new, before, ()))
 

@@ -41,12 +41,12 @@ class AvroSchema:
         for named in self._named:
             if named.default is not None and named.default not in named.symbols:
                 return f"the default of the enum {named.name} isn't one of its symbols"
-            for one in named.fields:
+            for field in named.fields:
                 try:
-                    if one.default is not NO_DEFAULT:
-                        encoder.encode(one.type, one.default, one.where, is_default=True)
+                    if field.default is not NO_DEFAULT:
+                        encoder.encode(field.type, field.default, field.where, is_default=True)
                 except MisfitError as error:
-                    return f"the default of {one.where} is invalid: {error}"
+                    return f"the default of {field.where} is invalid: {error}"
         return None
 
     @cached_property
@@ -85,7 +85,7 @@ class AvroSchema:
     def describe_conversion(self, writer: AvroSchema) -> MigrationChanges:
         """The effects of `make_converter` on ``writer``'s values. Raises a ValueError if the two are too complex."""
         found = AvroResolution(self._type, writer._type, migrates=True)
-        differences = [SchemaDifference(one.verdict, one.where, one.reason) for one in found.findings]
+        differences = [SchemaDifference(finding.verdict, finding.where, finding.reason) for finding in found.findings]
         return MigrationChanges(differences, found.dropped, found.defaulted, found.converted)
 
     def encode(self, value: Any, encoder: type[AvroEncoder] = AvroEncoder) -> bytes:
@@ -99,10 +99,10 @@ class AvroSchema:
         except ValueError as error:
             return [SchemaDifference(ChangeVerdict.UNKNOWN, self._type.where or "its top", str(error))]
         differences = []
-        for number, one in enumerate(sorted(findings, key=lambda one: list(ChangeVerdict).index(one.verdict))):
-            is_shown = one.verdict is ChangeVerdict.BREAKING and number < _MOST_EXAMPLES
-            example = build_example(one.path, one.value) if is_shown else None
-            differences.append(SchemaDifference(one.verdict, one.where, one.reason, example))
+        for number, finding in enumerate(sorted(findings, key=lambda found: list(ChangeVerdict).index(found.verdict))):
+            is_shown = finding.verdict is ChangeVerdict.BREAKING and number < _MOST_EXAMPLES
+            example = build_example(finding.path, finding.value) if is_shown else None
+            differences.append(SchemaDifference(finding.verdict, finding.where, finding.reason, example))
         return differences
 
 
@@ -112,7 +112,7 @@ def _make_plan(
 ) -> AvroPlan:
     result = reader or writer
     if fields is not None:
-        result = replace(result, fields=[one for one in result.fields if one.name in fields])
+        result = replace(result, fields=[field for field in result.fields if field.name in fields])
     try:
         return AvroPlan(AvroResolution(reader, writer, fields, migrates=migrates).root, result)
     except ValueError as error:

@@ -56,7 +56,7 @@ class _Readers:
     def build(self, root: AvroType) -> _Read:
         read = self._reader(root)
         for record, fields in self._unfilled:  # which grows meanwhile
-            fields.extend((one.name, self._reader(one.type)) for one in record.fields)
+            fields.extend((field.name, self._reader(field.type)) for field in record.fields)
         return read
 
     def _reader(self, of: AvroType) -> _Read:

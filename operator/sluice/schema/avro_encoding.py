@@ -75,14 +75,14 @@ class AvroEncoder:
 
     def _encode_record(self, of: AvroType, value: dict[Any, Any], where: str, is_default: bool, depth: int) -> bytes:
         encoded, found = [], 0
-        for one in of.fields:
-            if one.name in value:
+        for field in of.fields:
+            if field.name in value:
                 found += 1
-                encoded.append(self.encode(one.type, value[one.name], one.where, is_default, depth))
-            elif one.default is NO_DEFAULT:
-                raise make_no_match(one.where, "the field is missing, and has no default")
+                encoded.append(self.encode(field.type, value[field.name], field.where, is_default, depth))
+            elif field.default is NO_DEFAULT:
+                raise make_no_match(field.where, "the field is missing, and has no default")
             else:
-                encoded.append(self.encode(one.type, one.default, one.where, True, depth))
+                encoded.append(self.encode(field.type, field.default, field.where, True, depth))
         if found < len(value) and not is_default:
             raise make_no_match(where or of.where, f"it has a field that {of.name} lacks")
         return b"".join(encoded)
@@ -91,7 +91,11 @@ class AvroEncoder:
         branches = list(enumerate(of.parts))
         if not is_default and isinstance(value, dict) and len(value) == 1:
             for index, branch in branches:
-                if branch.is_named and branch.name in value and all(one.name != branch.name for one in branch.fields):
+                if (
+                    branch.is_named
+                    and branch.name in value
+                    and all(field.name != branch.name for field in branch.fields)
+                ):
                     return encode_number(index) + self.encode(branch, value[branch.name], where, False, depth)
         fitting: list[tuple[int, AvroType, bytes]] = []
         errors = []

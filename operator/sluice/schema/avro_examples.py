@@ -68,7 +68,7 @@ class _Samples:
             raise _NoExampleError
         match of.kind:
             case "record":
-                return {one.name: self.draw(one.type, (*within, of)) for one in of.fields}
+                return {field.name: self.draw(field.type, (*within, of)) for field in of.fields}
             case "union":
                 for branch in sorted(of.parts, key=lambda part: part.kind != "null"):
                     try:

@@ -164,22 +164,24 @@ class AvroResolution:
         self._count(len(wanted))
         targets = _match_fields(wanted, written)
         sources = {target.name: name for name, target in targets.items()}
-        added = [one for one in wanted if one.name not in sources]
-        kept = [one for one in wanted if not is_cut or one.name in (self._kept or ())]
-        ranks = {one.name: rank for rank, one in enumerate(kept)}
-        dropped = [one for one in written if one.name not in targets] if reader else []
-        self.dropped += (one.where for one in dropped)
-        self.defaulted += (one.where for one in added if one.default is not NO_DEFAULT)
+        added = [field for field in wanted if field.name not in sources]
+        kept = [field for field in wanted if not is_cut or field.name in (self._kept or ())]
+        ranks = {field.name: rank for rank, field in enumerate(kept)}
+        dropped = [field for field in written if field.name not in targets] if reader else []
+        self.dropped += (field.where for field in dropped)
+        self.defaulted += (field.where for field in added if field.default is not NO_DEFAULT)
         formers = _pair_renamed(added, dropped)
         ranked: list[tuple[int | None, AvroStep]] = []
-        for one in written:
-            target, inner = targets.get(one.name), path.enter(one.type, one.name)
+        for old_field in written:
+            target, inner = targets.get(old_field.name), path.enter(old_field.type, old_field.name)
             if target and target.name in ranks:
                 ranked.append((ranks[target.name], self._resolve(target.type, inner, target.where)))
-            elif one.type.extent != 0:
-                ranked.append((None, self._resolve(None, inner, one.where)))
+            elif old_field.type.extent != 0:
+                ranked.append((None, self._resolve(None, inner, old_field.where)))
         ranked += [
-            (ranks[one.name], self._add_field(one, path, formers.get(one.name))) for one in added if one.name in ranks
+            (ranks[field.name], self._add_field(field, path, formers.get(field.name)))
+            for field in added
+            if field.name in ranks
         ]
         step.children = [child for _, child in ranked]
         order = [place for _, place in sorted((rank, at) for at, (rank, _) in enumerate(ranked) if rank is not None)]
@@ -284,19 +286,19 @@ def _pair_renamed(added: list[AvroField], dropped: list[AvroField]) -> dict[str,
         return frozenset(str(part) for part in (of.parts if of.kind == "union" else [of]) if part.kind != "null")
 
     names: dict[frozenset[str], list[str]] = {}
-    for one in reversed(dropped if added else ()):
-        names.setdefault(list_types(one.type), []).append(one.name)
-    return {one.name: left.pop() for one in added if (left := names.get(list_types(one.type)))}
+    for old_field in reversed(dropped if added else ()):
+        names.setdefault(list_types(old_field.type), []).append(old_field.name)
+    return {field.name: left.pop() for field in added if (left := names.get(list_types(field.type)))}
 
 
 def _match_fields(wanted: list[AvroField], written: list[AvroField]) -> dict[str, AvroField]:
     """The reader's field for each of the writer's that has one: that of the same name, or else with that alias."""
-    names = {one.name for one in written}
-    targets = {one.name: one for one in wanted if one.name in names}
-    for one in wanted:
-        free = [alias for alias in one.aliases if alias in names and alias not in targets]
-        if free and one.name not in names:
-            targets[free[0]] = one
+    names = {field.name for field in written}
+    targets = {field.name: field for field in wanted if field.name in names}
+    for new_field in wanted:
+        free = [alias for alias in new_field.aliases if alias in names and alias not in targets]
+        if free and new_field.name not in names:
+            targets[free[0]] = new_field
     return targets
 
 

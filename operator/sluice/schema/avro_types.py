@@ -209,15 +209,19 @@ class _Parser:
     def _add_fields(self, record: AvroType, node: dict[str, Any], place: _Place) -> None:
         if not isinstance(fields := node.get("fields"), list):
             raise place.fault('a record needs "fields", a list')
-        for index, one in enumerate(fields):
-            if not isinstance(one, dict) or not _is_word(one.get("name")) or "type" not in one:
+        for index, declaration in enumerate(fields):
+            if not isinstance(declaration, dict) or not _is_word(declaration.get("name")) or "type" not in declaration:
                 raise place.fault(f'field {index} needs a "name" of letters, digits and _, and a "type"')
-            where = f"{record.name.rpartition('.')[2]}.{one['name']}"
-            of = self.type_of(one["type"], place.within(where))
-            record.fields.append(AvroField(one["name"], of, where, _list_aliases(one), one.get("default", NO_DEFAULT)))
-        if twice := _find_duplicate(one.name for one in record.fields):
+            where = f"{record.name.rpartition('.')[2]}.{declaration['name']}"
+            of = self.type_of(declaration["type"], place.within(where))
+            record.fields.append(
+                AvroField(
+                    declaration["name"], of, where, _list_aliases(declaration), declaration.get("default", NO_DEFAULT)
+                )
+            )
+        if twice := _find_duplicate(field.name for field in record.fields):
             raise place.fault(f"there are two fields {twice}")
-        extents = [one.type.extent for one in record.fields if one.type.extent is not None]
+        extents = [field.type.extent for field in record.fields if field.type.extent is not None]
         record.extent = min(sum(extents), _BEYOND_ANY_VALUE) if len(extents) == len(fields) else None
 
 

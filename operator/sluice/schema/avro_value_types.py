@@ -58,12 +58,12 @@ def _describe(of: AvroType) -> Types:
         case "enum":
             return (ValueType(str, choices=tuple(of.symbols), names=tuple(of.symbols)),)
         case "record":
-            fields = {one.name: one.type for one in of.fields}
+            fields = {field.name: field.type for field in of.fields}
 
             def find_part(name: str | None) -> Types:
                 return ANY if name is None else _describe(fields[name]) if name in fields else ()
 
-            needed = frozenset(one.name for one in of.fields if one.default is NO_DEFAULT)
+            needed = frozenset(field.name for field in of.fields if field.default is NO_DEFAULT)
             names = tuple(fields)
             return (
                 ValueType(dict, fields=names, always_set=frozenset(names), without_default=needed, find_part=find_part),

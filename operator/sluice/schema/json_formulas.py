@@ -174,7 +174,7 @@ class Formulas:
         shape = (op, frozenset(arg) if op == "enum" else arg, kinds, *(part.key for part in parts))
         return Formula(op, arg, parts, kinds, self._keys.setdefault(shape, len(self._keys)), field, of_writer)
 
-    def _split_one(self, one: Formula, holds: bool) -> Formula:
+    def _split_one(self, formula: Formula, holds: bool) -> Formula:
         """Rewrite ``one`` with ``all``, ``any`` and ``not``.
 
         The two forms are equivalent. The first gives the search fewer cases if the formula has to hold, and the second
@@ -182,12 +182,14 @@ class Formulas:
         """
 
         def join(op: str, *parts: Formula) -> Formula:
-            return self.make(op, None, parts, field=one.field, of_writer=one.of_writer)
+            return self.make(op, None, parts, field=formula.field, of_writer=formula.of_writer)
 
         if holds:
-            return join("any", *(join("all", *(p if p is q else join("not", p) for p in one.parts)) for q in one.parts))
-        pairs = join("any", *(join("all", *pair) for pair in combinations(one.parts, 2)))
-        return join("all", join("any", *one.parts), join("not", pairs))
+            return join(
+                "any", *(join("all", *(p if p is q else join("not", p) for p in formula.parts)) for q in formula.parts)
+            )
+        pairs = join("any", *(join("all", *pair) for pair in combinations(formula.parts, 2)))
+        return join("all", join("any", *formula.parts), join("not", pairs))
 
     def holds(self, formula: Formula, value: Any) -> bool:
         """Evaluate a formula for a value. Raises OpaqueKeywordError if it reaches an ``opaque`` formula.

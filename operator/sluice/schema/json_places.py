@@ -36,7 +36,9 @@ class JsonPlace:
         self._places = places
         self._parts = [part for parts in declarations for part in parts]
         self.types = frozenset(_list_types(self._parts))
-        self.choices = frozenset(one for node, _ in self._parts for one in node.get("enum", ()) if isinstance(one, str))
+        self.choices = frozenset(
+            value for node, _ in self._parts for value in node.get("enum", ()) if isinstance(value, str)
+        )
         self.formats = frozenset(str(node["format"]) for node, _ in self._parts if "format" in node)
         self.units = {unit for parts in declarations for unit in _list_units(parts)}
 
@@ -107,7 +109,7 @@ class JsonPlaces:
         objects = [(node, resolver) for node, resolver in declarations if isinstance(node, dict)]
         key = frozenset(id(node) for node, _ in objects)  # ids stay unique, since the places keep the objects alive
         if key not in self._places:
-            self._places[key] = JsonPlace(self, [self._expand(*one) for one in objects])
+            self._places[key] = JsonPlace(self, [self._expand(*declaration) for declaration in objects])
         return self._places[key]
 
     def _expand(self, first: dict[str, Any], resolver: Resolver) -> list[_Part]:

@@ -202,7 +202,7 @@ class JsonSchema:
     def describe_conversion(self, writer: JsonSchema) -> MigrationChanges:
         """The effects of `make_converter` on ``writer``'s values."""
         changes = describe_changes(self.top, writer.top)
-        others = (one for one in self.compare(writer) if not one.is_converted)
+        others = (difference for difference in self.compare(writer) if not difference.is_converted)
         return replace(changes, differences=[*changes.differences, *others])
 
     def _make_completer(self, writer: JsonSchema) -> Callable[[bytes], bytes]:

@@ -63,7 +63,7 @@ def _describe(formulas: Formulas, formula: Formula) -> Types:
         "null": NULL,
     }
     numbers = NUMBER if "fraction" in kinds else () if kinds.isdisjoint(NUMBERS) else INT
-    return (*numbers, *(one for kind, types in by_kind.items() if kind in kinds for one in types))
+    return (*numbers, *(alternative for kind, types in by_kind.items() if kind in kinds for alternative in types))
 
 
 def _read_kinds(formula: Formula) -> _Allowed:
@@ -119,8 +119,8 @@ def _applies_to(formulas: Formulas, formula: Formula, name: str | None) -> bool:
 def _list_fields(formula: Formula) -> tuple[str, ...]:
     """The names that a formula declares or requires for the value itself."""
     todo, seen = [formula], {formula}
-    for one in todo:  # the loop appends to this list
-        if one.op in _BOTH or one.op in _EITHER:
-            todo += [part for part in one.parts if part not in seen]
-            seen.update(one.parts)
-    return tuple(dict.fromkeys(one.arg for op in ("property", "required") for one in todo if one.op == op))
+    for current in todo:  # the loop appends to this list
+        if current.op in _BOTH or current.op in _EITHER:
+            todo += [part for part in current.parts if part not in seen]
+            seen.update(current.parts)
+    return tuple(dict.fromkeys(part.arg for op in ("property", "required") for part in todo if part.op == op))

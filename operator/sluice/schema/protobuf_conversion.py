@@ -75,7 +75,11 @@ class MessageConversion(MessageComparison):
             gone = (name for number, name in written.items() if number not in read)
             dropped += [f"{writer.name}.{name} (its bytes stay, as an unknown field)" for name in gone]
             defaulted += [f"{reader.name}.{name}" for number, name in read.items() if number not in written]
-        differences = [one for one in self.differences if not one.reason.startswith("the reader ignores the field")]
+        differences = [
+            difference
+            for difference in self.differences
+            if not difference.reason.startswith("the reader ignores the field")
+        ]
         return MigrationChanges(differences, dropped, defaulted, self._converted)
 
     def renumber(self, message: Any, reader_class: Any) -> bytes:
@@ -103,11 +107,11 @@ class MessageConversion(MessageComparison):
             else:
                 values = dict(enumerate(own if written.is_repeated else [own] * _has_value(message, written)))
             if old.enum_type is None:
-                edits.append((read, {at: self._take_enums(one, new.message_type) for at, one in values.items()}))
+                edits.append((read, {at: self._take_enums(value, new.message_type) for at, value in values.items()}))
                 continue
             named: ProtobufEnumValues = list_enum_values(old.enum_type)
             unknown = cast(Any, UnknownFieldSet(message)) if old.enum_type.is_closed else ()
-            if any(one.field_number == written.number for one in unknown):
+            if any(field.field_number == written.number for field in unknown):
                 raise MisfitError(f"{written.full_name} has a number that its enum doesn't list")
             edits.append((read, {at: find_enum_number(new, named[number]) for at, number in values.items()}))
             if written.is_extension:

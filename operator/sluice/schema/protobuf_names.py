@@ -36,7 +36,7 @@ def list_members(named_type: Any) -> list[Any]:
 
 def find_enum_value(enum: Any, written: Any) -> Any:
     """The value of ``enum`` that has the name of another enum's value, with or without its prefix; or None."""
-    own, other = ((one.name, one.values_by_name) for one in (written.type, enum))
+    own, other = ((descriptor.name, descriptor.values_by_name) for descriptor in (written.type, enum))
     return None if (name := match_name([written.name], own, other)) is None else enum.values_by_name[name]
 
 

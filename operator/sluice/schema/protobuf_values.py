@@ -114,7 +114,7 @@ def _choose_conversion(field: Any, exactly: bool) -> Callable[[Any], Any] | None
 @lru_cache(_CACHED_TYPES)
 def list_enum_values(descriptor: Any) -> ProtobufEnumValues:
     """The values of an enum, as expressions see them."""
-    return ProtobufEnumValues(descriptor.full_name, {one.name: one.number for one in descriptor.values})
+    return ProtobufEnumValues(descriptor.full_name, {value.name: value.number for value in descriptor.values})
 
 
 def fill_message(message: Any, view: Any) -> None:

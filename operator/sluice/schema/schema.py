@@ -101,7 +101,10 @@ class Schema:
             return content_hash(parts)
         # In a registry an id stands for its text, which the registry may have rewritten.
         versions = [
-            [[one.id, one.guid, one.number, self.registry is None and _hash_text(one.text)] for one in some]
+            [
+                [version.id, version.guid, version.number, self.registry is None and _hash_text(version.text)]
+                for version in some
+            ]
             for some in (self.versions, self.key_versions)
         ]
         texts = self.registry is None and [self.definition, self.imports]
@@ -200,7 +203,7 @@ class Schemas:
         by_role = dict(zip(_ROLE_KEYS, (self.validate_with, self.read_by, self.read_there), strict=True))
         fields = {name: schema.as_json() for name, schema in by_role.items() if schema}
         each = {topic: schema.as_json() for topic, schema in self.by_target}
-        optional = {_BY_TARGET_KEY: each, _MAP_KEY: [asdict(one) for one in self.mappings]}
+        optional = {_BY_TARGET_KEY: each, _MAP_KEY: [asdict(mapping) for mapping in self.mappings]}
         return fields | {name: value for name, value in optional.items() if value}
 
     @classmethod
@@ -211,7 +214,11 @@ class Schemas:
         )
         each = tuple((topic, Schema.read(schema)) for topic, schema in sorted(value.get(_BY_TARGET_KEY, {}).items()))
         return cls(
-            validate_with, read_by, read_there, each, tuple(VersionMapping(**one) for one in value.get(_MAP_KEY, ()))
+            validate_with,
+            read_by,
+            read_there,
+            each,
+            tuple(VersionMapping(**mapping) for mapping in value.get(_MAP_KEY, ())),
         )
 
 

@@ -78,13 +78,13 @@ FLOAT: Final[Types] = (
 
 def unite(alternatives: Iterable[Types]) -> Types:
     """The types of a value that may have any of these. Too many count as unknown, which keeps checks quick."""
-    united = tuple(dict.fromkeys(one for types in alternatives for one in types))
+    united = tuple(dict.fromkeys(alternative for types in alternatives for alternative in types))
     return ANY if is_unknown(united) or len(united) > _MOST_ALTERNATIVES else united
 
 
 def is_unknown(types: Types) -> bool:
     """Whether a value may be anything."""
-    return any(one.kind is object for one in types)
+    return any(alternative.kind is object for alternative in types)
 
 
 def make_list_type(items: Types) -> Types:

@@ -35,7 +35,9 @@ class VersionFinder:
         self.reads_headers = self.listed or self.indexed
         self.current = schema.current
         self.versions = schema.versions if self.listed else (self.current,)
-        self._by_name = {name: one for one in self.versions for name in (one.id, one.guid) if name is not None}
+        self._by_name = {
+            name: version for version in self.versions for name in (version.id, version.guid) if name is not None
+        }
 
     def find(self, frame: Frame | None) -> SchemaVersion:
         """The version that a frame names; None stands for a value without a frame. Raises MisfitError."""

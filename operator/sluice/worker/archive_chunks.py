@@ -138,7 +138,7 @@ class ChunkLoader:
                 if self._is_lacking(chunk):
                     together = [chunk] if is_full else self._join_neighbours(chunk)
                     self._ahead |= dict.fromkeys(together)
-                    self._ahead_bytes += sum(one.size for one in together)
+                    self._ahead_bytes += sum(chunk.size for chunk in together)
                     request = asyncio.create_task(self._request(self._grant, together))
                     self._requests.add(request)
                     request.add_done_callback(self._requests.discard)
@@ -146,7 +146,7 @@ class ChunkLoader:
     def _join_neighbours(self, chunk: Chunk) -> list[Chunk]:
         """A chunk with those around it in its pack that are needed too, in the pack's order."""
         in_pack, together = self._by_pack[chunk.pack.name], [chunk]
-        index = bisect_left(in_pack, chunk.at, key=lambda one: one.at)
+        index = bisect_left(in_pack, chunk.at, key=lambda neighbour: neighbour.at)
         begin, end = chunk.at, chunk.at + chunk.size
         for side in (in_pack[index + 1 :], reversed(in_pack[:index])):
             for other in side:
@@ -157,7 +157,7 @@ class ChunkLoader:
                 if self._is_lacking(other):
                     together.append(other)
                     begin, end = min(begin, other.at), max(end, other_end)
-        return sorted(together, key=lambda one: one.at)
+        return sorted(together, key=lambda neighbour: neighbour.at)
 
     async def _request(self, grant: ArchiveGrant, chunks: Sequence[Chunk]) -> None:
         """Load and open chunks of one pack. A failure waits until its chunk is taken, so earlier ones are copied."""

@@ -66,7 +66,9 @@ def _decode(columns: RecordColumns, row: int, finder: VersionFinder, in_header: 
 
     data = columns.data
     headers = read_headers(data, int(columns.headers_at[row]), int(columns.ends[row]), int(columns.counts[row]))
-    frames = [data[one.begin : one.end] for one in headers if in_header and one.name == VALUE_HEADER.encode()]
+    frames = [
+        data[header.begin : header.end] for header in headers if in_header and header.name == VALUE_HEADER.encode()
+    ]
     value = data[int(columns.values[row]) : int(columns.count_at[row])]
     part = decode_part(value, finder, frames[-1] if frames else None, guess_json=True)
     return part.schema_version, part.as_json("value", as_text=True)["value"]

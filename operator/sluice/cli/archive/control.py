@@ -97,16 +97,21 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
         yield "Verification", f"{run.percent or 0} % since {date(run.start_time)}"
     else:
         yield "Verification", date(run.completion_time) if run and run.completion_time else "never"
-    for one in status.conditions:
-        is_not_stuck = one.type == ConditionType.STUCK and one.status == "False"
-        if one.type in (ConditionType.RECONCILING, ConditionType.STALLED) or is_not_stuck:
+    for condition in status.conditions:
+        is_not_stuck = condition.type == ConditionType.STUCK and condition.status == "False"
+        if condition.type in (ConditionType.RECONCILING, ConditionType.STALLED) or is_not_stuck:
             continue
-        if one is ready and is_in_trouble:
-            yield one.type, one.status
+        if condition is ready and is_in_trouble:
+            yield condition.type, condition.status
         else:
             # Trouble with the bucket or with Kafka keeps the operator from the other checks.
-            may_be_old = is_in_trouble and one.status == "True" and one.type != ConditionType.STUCK
-            yield one.type, one.status + " when last checked" * may_be_old + (f": {one.message}" if one.message else "")
+            may_be_old = is_in_trouble and condition.status == "True" and condition.type != ConditionType.STUCK
+            yield (
+                condition.type,
+                condition.status
+                + " when last checked" * may_be_old
+                + (f": {condition.message}" if condition.message else ""),
+            )
     if not status.conditions:
         yield ConditionType.READY, "the operator hasn't looked at it yet"
 

@@ -131,7 +131,7 @@ async def _replace_leaked_keys(kube: Kube, archive: Archive, keys: str, seconds:
         return known is not None and request in (known.request, known.next_request)
 
     def find_refusal(now: Archive) -> str | None:
-        return next((one.message for one in now.status.conditions if request in one.message), None)
+        return next((condition.message for condition in now.status.conditions if request in condition.message), None)
 
     archive = await follow_archive(
         kube, archive, "replacing keys", seconds, lambda now: has_taken_up(now) or find_refusal(now) is not None

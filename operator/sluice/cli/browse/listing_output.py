@@ -63,7 +63,7 @@ def _format_topic(details: TopicDetails) -> str:
         ("Size", _size(topic.bytes) or "unknown"),
         ("Schema", ", ".join(f"{name} {value}" for name, value in about.items() if value is not None)),
         ("Trouble", _list_faults(replace(topic, object=None))),
-        *(("Trouble", str(one)) for one in (topic.object.troubles if topic.object else ())),
+        *(("Trouble", str(trouble)) for trouble in (topic.object.troubles if topic.object else ())),
     ]
     partitions = (
         (
@@ -78,11 +78,11 @@ def _format_topic(details: TopicDetails) -> str:
         for p in details.partitions or ()
     )
     settings = (
-        (one.name, "topic" if one.own else "default", one.value)
-        for one in details.settings or ()
-        if one.own or one.name in ("cleanup.policy", "retention.ms", "min.insync.replicas")
+        (setting.name, "topic" if setting.own else "default", setting.value)
+        for setting in details.settings or ()
+        if setting.own or setting.name in ("cleanup.policy", "retention.ms", "min.insync.replicas")
     )
-    access = ((one.principal, one.user or "-", _hosts(one.read), _hosts(one.write)) for one in details.access)
+    access = ((entry.principal, entry.user or "-", _hosts(entry.read), _hosts(entry.write)) for entry in details.access)
     return join_sections(
         format_fields(fields),
         format_table(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
@@ -100,7 +100,9 @@ def format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
             group.name,
             group.state,
             group.members,
-            _lag(next((one for one in group.topics if one.topic == topic), group)) if group.topics else None,
+            _lag(next((consumed for consumed in group.topics if consumed.topic == topic), group))
+            if group.topics
+            else None,
             _number(group.dead_letters.waiting) if group.dead_letters else "-",
             _name(group.object),
             ", ".join(_list_reasons(group.object)),

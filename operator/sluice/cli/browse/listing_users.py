@@ -74,7 +74,7 @@ def _format_user(user: UserDetails, now: datetime) -> str:
         ("Credentials", user.authentication + (f", in Secret {user.secret_name}" if user.secret_name else "")),
         ("Certificate", f"expires at {format_time(expires)}" if expires else None),
         ("Tokens", f"subject {user.tokens.subject}, audience {user.tokens.audience}" if user.tokens else None),
-        ("Workloads", ", ".join(f"{one.workload} ({one.state})" for one in user.workloads)),
+        ("Workloads", ", ".join(f"{restart.workload} ({restart.state})" for restart in user.workloads)),
         ("Limits", f"{own}, on each broker" if own else "none of its own"),
         ("Slowed", slowed and f"writes are limited to {slowed} on each broker now"),
         *(("Trouble", str(trouble)) for trouble in user.object.troubles),

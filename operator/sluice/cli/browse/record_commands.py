@@ -109,7 +109,7 @@ def produce(
         fail("--key, --key-separator and --input json each give the key: set only one of them", _USAGE)
     if key_separator == "":
         fail("--key-separator is empty: set the text between key and value, such as :", _USAGE)
-    pairs = [one.partition("=") for one in header or ()]
+    pairs = [text.partition("=") for text in header or ()]
     if not all(name and name.isprintable() and found for name, found, _ in pairs):
         fail("--header has to be NAME=VALUE", _USAGE)
     if is_hex and is_json and not header:

@@ -224,12 +224,17 @@ def _export_bytes(selection: SearchSelection) -> dict[str, Any] | None:
 def _list_versions(schema: Schema | None) -> list[dict[str, Any]]:
     if schema is None:
         return []
-    earlier = [one for one in reversed(schema.versions) if one.text.definition != schema.definition]
+    earlier = [version for version in reversed(schema.versions) if version.text.definition != schema.definition]
     return [
         {"definition": schema.definition, "imports": schema.imports},
         *(
-            {"definition": one.text.definition, "imports": one.text.imports, "id": one.id, "version": one.number}
-            for one in earlier
+            {
+                "definition": version.text.definition,
+                "imports": version.text.imports,
+                "id": version.id,
+                "version": version.number,
+            }
+            for version in earlier
         ),
     ]
 

@@ -27,7 +27,9 @@ class MatchTimes:
     def add(self, records: Iterable[RawRecord]) -> None:
         """Count these records too. One without a timestamp has no place on a timeline."""
         width = self._width_ms
-        self._cells.update(min(one.timestamp, LAST_MS) // width for one in records if one.timestamp is not None)
+        self._cells.update(
+            min(record.timestamp, LAST_MS) // width for record in records if record.timestamp is not None
+        )
         while len(self._cells) > _MOST_CELLS:
             wider, cells = _WIDTHS_MS[_WIDTHS_MS.index(self._width_ms) + 1], Counter[int]()
             for cell, records_in_it in self._cells.items():

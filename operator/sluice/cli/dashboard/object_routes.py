@@ -123,7 +123,9 @@ def list_troubles(body: Mapping[str, Any], now: datetime) -> list[ObjectTrouble]
 def summarise_archive(body: Body, now: datetime) -> dict[str, Any]:
     """An Archive at a glance. ``keep`` is the one in force, which is the spec's until the first expiry."""
     status = body.get("status") or {}
-    verified: Body = next((one for one in status.get("conditions") or () if one["type"] == "Verified"), {})
+    verified: Body = next(
+        (condition for condition in status.get("conditions") or () if condition["type"] == "Verified"), {}
+    )
     return {
         "object": summarise_object(body, now).as_json(),
         "url": body["spec"]["storage"]["url"],

@@ -24,7 +24,7 @@ def summarise_selection(spec: ReplayJobSpec) -> list[tuple[str, str]]:
 
 def _describe_rewind(rewind: Json) -> Iterator[tuple[str, str]]:
     yield "Moves to", _describe_bound(rewind["to"])
-    named = [one["topic"] + _name_partitions(one) for one in rewind.get("topics") or ()]
+    named = [entry["topic"] + _name_partitions(entry) for entry in rewind.get("topics") or ()]
     yield "Topics", "; ".join(named) or "all in which the group has a position"
     yield "Direction", "back only" if rewind.get("onlyBack") else "back or ahead, so records may be skipped"
 
@@ -100,9 +100,9 @@ def _describe_changes(spec: Json) -> Iterator[tuple[str, str]]:
         yield "Target cluster", "/".join(filter(None, (cluster.get("namespace"), cluster["name"])))
     if spec.get("ordering") == "AcceptReordering":
         yield "Order", "old values may follow newer ones of the same key in the target"
-    for one in target.get("migrations") or ():
-        source = f"id {one['fromId']}" if "fromId" in one else f"version {one.get('fromVersion')}"
-        yield f"Migration of {source}", one["cel"]
+    for migration in target.get("migrations") or ():
+        source = f"id {migration['fromId']}" if "fromId" in migration else f"version {migration.get('fromVersion')}"
+        yield f"Migration of {source}", migration["cel"]
     if dropped := headers.get("drop"):
         yield "Headers dropped", ", ".join(dropped)
     if renamed := headers.get("rename"):

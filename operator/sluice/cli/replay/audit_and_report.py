@@ -207,7 +207,7 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
         rows = [entry._asdict() for entry in entries]
         report: dict[str, Any] = {"namespace": namespace, "name": name, "phase": state, "entries": rows}
         if job is not None and job.status.progress is not None and job.status.progress.expression_problems:
-            report["expressionProblems"] = [one.manifest() for one in job.status.progress.expression_problems]
+            report["expressionProblems"] = [problem.manifest() for problem in job.status.progress.expression_problems]
         print(format_output(report, output))
         return 0
     if job is not None:

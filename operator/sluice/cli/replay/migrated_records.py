@@ -55,7 +55,7 @@ async def read_migrated_records(job: ReplayJob, plan: ReplayPlan, flags: AccessF
                 raise BrowseError("the records are in an archive, and this command reads them only from Kafka")
             source = await _find_schema(to, job, spec.cluster_ref, planned.source, planned.source_schema_hash)
             target = await _find_schema(to, job, destination_cluster(spec), planned.target, planned.target_schema_hash)
-            ranges = [one for one in plan.partitions if one.topic in (None, planned.source)]
+            ranges = [partition for partition in plan.partitions if partition.topic in (None, planned.source)]
             batches = await _read_samples(to.session, plan, planned, ranges)
             found += await asyncio.to_thread(_migrate, spec, source, target, batches)
     return found
@@ -89,13 +89,16 @@ async def _read_samples(
     session: KafkaSession, plan: ReplayPlan, planned: TopicPlan, ranges: list[PartitionRange]
 ) -> tuple[DryRunBatch, ...]:
     batches = []
-    for number, offset in spread_samples([one.end - one.start for one in ranges], _BATCHES):
-        one = ranges[number]
-        span = PartitionSpan(one.partition, one.start + offset, one.start + offset + 1)
-        times = milliseconds_or_none(one.from_time or plan.from_time), milliseconds_or_none(one.to_time or plan.to_time)
+    for number, offset in spread_samples([partition.end - partition.start for partition in ranges], _BATCHES):
+        sampled = ranges[number]
+        span = PartitionSpan(sampled.partition, sampled.start + offset, sampled.start + offset + 1)
+        times = (
+            milliseconds_or_none(sampled.from_time or plan.from_time),
+            milliseconds_or_none(sampled.to_time or plan.to_time),
+        )
         async with aclosing(read_batches(session, planned.source, [span], topic_id=planned.source_id)) as parts:
             batches += [
-                DryRunBatch(planned.source, one.partition, bytes(batch.view), *times, 1, one.start, one.end)
+                DryRunBatch(planned.source, sampled.partition, bytes(batch.view), *times, 1, sampled.start, sampled.end)
                 async for part in parts
                 for batch in part.batches
             ]
@@ -110,4 +113,4 @@ def _migrate(
     result = run_trial(DryRunInput({spec.source.topic: rules}, batches, full=True))
     if result.problem is not None and not result.migrated:
         raise BrowseError(result.problem)
-    return [MigratedRecord.model_validate(asdict(one)) for one in result.migrated]
+    return [MigratedRecord.model_validate(asdict(record)) for record in result.migrated]

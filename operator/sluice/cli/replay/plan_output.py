@@ -70,7 +70,7 @@ def run_plan(
     if migrates and (is_asked or is_usual) and status.plan is not None and status.plan.offsets:
         found = _read_migrated(job, status.plan, flags)
         code = INCOMPLETE if is_asked and not found else code
-        parts["migrated"] = [one.manifest() for one in found]
+        parts["migrated"] = [record.manifest() for record in found]
         print_lines(*migrated_lines([] if output else found))
     if output is not None:
         print(format_output(parts, output))
@@ -173,10 +173,16 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
         ):
             if schema:
                 yield f"values are {verb} with the schema {schema} of {name}, as it was when the plan was made"
-        for one in of.schema_map or ():
-            to = f"id {one.to_id}" if one.to_id is not None else f"GUID {one.to_guid}" if one.to_guid else "no id"
-            yield f"  {describe_version(one)} → " + _CONVERSIONS[one.by].format(to)
-            yield from _describe_changes(one)
+        for mapping in of.schema_map or ():
+            to = (
+                f"id {mapping.to_id}"
+                if mapping.to_id is not None
+                else f"GUID {mapping.to_guid}"
+                if mapping.to_guid
+                else "no id"
+            )
+            yield f"  {describe_version(mapping)} → " + _CONVERSIONS[mapping.by].format(to)
+            yield from _describe_changes(mapping)
     if pace is not None:
         long = format_duration(found.offsets // pace.records_per_second) if pace.records_per_second else None
         yield f"pace: {pace}" + (f"; at that pace the whole range takes {long}" if long else "")
@@ -184,22 +190,22 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
         yield f"warning: {warning}"
 
 
-def _describe_changes(one: SchemaMapping) -> Iterator[str]:
-    for title, names in (("dropped", one.dropped_fields), ("set to their default", one.defaulted_fields)):
+def _describe_changes(mapping: SchemaMapping) -> Iterator[str]:
+    for title, names in (("dropped", mapping.dropped_fields), ("set to their default", mapping.defaulted_fields)):
         if names:
             yield f"    {title}: {', '.join(names)}"
-    yield from (f"    {note}" for note in one.notes or ())
-    if one.unlisted:
-        yield f"    and {format_count(one.unlisted, 'more change')}, for which the plan has no room"
+    yield from (f"    {note}" for note in mapping.notes or ())
+    if mapping.unlisted:
+        yield f"    and {format_count(mapping.unlisted, 'more change')}, for which the plan has no room"
 
 
 def migrated_lines(records: Sequence[MigratedRecord]) -> Iterator[str]:
     """The values of records before and after their migration."""
-    for one in records:
-        version = "" if one.version is None else f", version {one.version}"
-        yield f"record {one.topic}/{one.partition}/{one.offset}{version}"
-        yield escape_controls(f"  before: {one.before}")
-        yield escape_controls(f"  invalid: {one.reason}" if one.after is None else f"  after:  {one.after}")
+    for record in records:
+        version = "" if record.version is None else f", version {record.version}"
+        yield f"record {record.topic}/{record.partition}/{record.offset}{version}"
+        yield escape_controls(f"  before: {record.before}")
+        yield escape_controls(f"  invalid: {record.reason}" if record.after is None else f"  after:  {record.after}")
 
 
 def plan_table(found: ReplayPlan) -> str:

@@ -25,13 +25,17 @@ def describe_unevaluated(job: ReplayJob, context: str | None) -> list[str]:
     """Lines on the records that a replay couldn't evaluate so far; none if there are no such records."""
     if (progress := job.status.progress) is None or not (listing := explain_listing(job, context)):
         return []
-    causes = (f"  {describe_cause(one)}, such as {describe_example(one)}" for one in _list_causes(progress))
+    causes = (f"  {describe_cause(problem)}, such as {describe_example(problem)}" for problem in _list_causes(progress))
     total = f"the expression can't be evaluated for {format_count(progress.unevaluated, 'record')}:"
     return [total, *map(escape_controls, causes), *listing]
 
 
 def _list_causes(progress: ReplayProgress) -> list[ProblemRecords]:
-    return [one for one in progress.expression_problems or () if one.cause is not ExpressionProblem.DIFFERENT_TYPES]
+    return [
+        problem
+        for problem in progress.expression_problems or ()
+        if problem.cause is not ExpressionProblem.DIFFERENT_TYPES
+    ]
 
 
 def explain_listing(job: ReplayJob, context: str | None) -> list[str]:
@@ -44,7 +48,11 @@ def explain_listing(job: ReplayJob, context: str | None) -> list[str]:
         return ["topic search can list them once the source's Topic has a schema with framing: Confluent"]
     if job.spec.mode is Mode.REDRIVE and job.spec.redrive.format is DeadLetterFormat.SHARE_GROUP:
         return ["topic search can't list them: the Redrive has evaluated the records that dead letters point to"]
-    topic = next((one.topic for one in causes if one.topic), None) or job.status.source_topic or job.spec.sources[0]
+    topic = (
+        next((problem.topic for problem in causes if problem.topic), None)
+        or job.status.source_topic
+        or job.spec.sources[0]
+    )
     cluster = job.spec.cluster_ref
     flags = [("--cluster", "/".join(filter(None, (cluster.namespace, cluster.name))))]
     flags += [*_list_bounds(job.spec, plan, topic), *_list_conditions(select), ("--where", select.value.cel)]

@@ -108,8 +108,12 @@ class ArchiveStatusWriter:
         for report in scan.reports.get(archive.key, ()):
             fields |= report.fields
             own += report.conditions
-        renewed = {*_OF_READY, *(one.type for one in own), *(type_ for step in reporting for type_ in step.conditions)}
-        own += [one for one in archive.status.conditions if one.type not in renewed]
+        renewed = {
+            *_OF_READY,
+            *(condition.type for condition in own),
+            *(type_ for step in reporting for type_ in step.conditions),
+        }
+        own += [condition for condition in archive.status.conditions if condition.type not in renewed]
         if reason is Reason.READY:
             all_conditions = conditions.ready_conditions(archive, now, selection.describe(), own=own)
         else:
@@ -144,7 +148,9 @@ class ArchiveGaps(ReportingStep[Archive, ArchiveScan]):
         _, reason, message = self._known[archive.key]
         if not message:
             return {archive.key: StepReport(conditions=[make_condition(self.conditions[0], True, Reason.KEPT)])}
-        if reason is Reason.RECORDS_MISSED and all(one.message != message for one in archive.status.conditions):
+        if reason is Reason.RECORDS_MISSED and all(
+            condition.message != message for condition in archive.status.conditions
+        ):
             scan.context.events.publish(archive, "Warning", reason, message, action="Archive")
         return {archive.key: StepReport(conditions=[make_condition(self.conditions[0], False, reason, message)])}
 

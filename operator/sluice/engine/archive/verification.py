@@ -47,7 +47,9 @@ async def verify_archive(scan: ArchiveScan) -> None:
             await scan.store({"conditions": replace_condition(scan, waiting)})
         elif state.percent is not None:
             if any(
-                one.reason == Reason.WORKERS_NOT_STARTED for one in archive.status.conditions if one.type == "Verified"
+                condition.reason == Reason.WORKERS_NOT_STARTED
+                for condition in archive.status.conditions
+                if condition.type == "Verified"
             ):
                 running = make_condition(ConditionType.VERIFIED, None, Reason.PROGRESSING, "a verification runs")
                 await scan.store({"conditions": replace_condition(scan, running)})
@@ -86,4 +88,4 @@ def replace_condition(scan: ArchiveScan, new: Condition) -> list[dict[str, objec
     """The Archive's conditions with ``new`` in the place of its type, as the status stores them."""
     archive: Archive = scan.archive
     others = [condition for condition in archive.status.conditions if condition.type != new.type]
-    return [one.manifest() for one in (*others, *stamp_conditions(archive, scan.context.clock(), [new]))]
+    return [condition.manifest() for condition in (*others, *stamp_conditions(archive, scan.context.clock(), [new]))]

@@ -84,7 +84,7 @@ class SpreadMonitor:
         if len(brokers) < FEWEST_NODES:
             self.forget(cluster.key)
             return []
-        if not kafka.answers or kafka.snapshot is None or not all(one.rack or one.machine for one in brokers):
+        if not kafka.answers or kafka.snapshot is None or not all(broker.rack or broker.machine for broker in brokers):
             return _keep(cluster, type_)
         machines = await self._read_machines(brokers)
         zones = {broker.id: zone for broker in brokers if (zone := broker.find_zone(machines))}

@@ -235,7 +235,7 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
     """Build a cluster's status after a reconciliation; fields that weren't observed keep their recorded values."""
     nodes, kafka, view, before = report.nodes, report.kafka, report.decided.view, cluster.status
     # While a listener waits for an address, brokers keep the former one. Without its entry it would count as new.
-    bootstrap = {one.name: one.bootstrap_servers for one in before.listeners}
+    bootstrap = {listener.name: listener.bootstrap_servers for listener in before.listeners}
     bootstrap |= report.observed.desired.addresses.bootstrap
     # Clients are sent to a new listener only once they can connect to any broker there.
     served = report.observed.desired.served | {listener_status.name for listener_status in before.listeners}

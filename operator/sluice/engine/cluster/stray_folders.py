@@ -192,7 +192,9 @@ class StrayFolderCleaner:
         held = self._read_holds(cluster, by_acl)
         for disk in disks:
             if disk.folders:
-                disk.folders = {one: StrayVerdict.HELD if held.cover(one) else verdicts[one] for one in disk.folders}
+                disk.folders = {
+                    folder: StrayVerdict.HELD if held.cover(folder) else verdicts[folder] for folder in disk.folders
+                }
         self._context.fence()
         await asyncio.gather(*(_delete(supervisors, settings, disk) for disk in disks))
 
@@ -243,7 +245,9 @@ async def _judge(
             (shortened if folder.is_shortened else by_topic.setdefault(folder.topic, [])).append(folder)
     for batch in chunks(sorted(by_topic), _TOPICS_AT_ONCE):
         topics = await _describe(admin, batch)
-        verdicts |= {one: judge_stray_folder(one, topics, held, elections) for name in batch for one in by_topic[name]}
+        verdicts |= {
+            folder: judge_stray_folder(folder, topics, held, elections) for name in batch for folder in by_topic[name]
+        }
     if shortened:
         answers = await admin.each_topic()
         topics = StrayTopics(answers.found, complete=not answers.errors)

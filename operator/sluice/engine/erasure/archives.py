@@ -101,9 +101,9 @@ class ErasureArchives:
             found, copies = await self.find(target)
         except (ArchiveError, WaitingError):  # the result mustn't wait: the topic's settings may be lowered
             return [Copy(where="an Archive", why="Sluice couldn't read it, and it may have taken up the topic")]
-        reached = {one.archive_id for one in self.erasure.status.archives}
+        reached = {entry.archive_id for entry in self.erasure.status.archives}
         why = "it took up the topic after the search, and may have copied the key: erase the key again"
-        late = filter(None, (self._find(one) for one in found if one.archive_id not in reached))
+        late = filter(None, (self._find(entry) for entry in found if entry.archive_id not in reached))
         return [*copies, *(Copy(where=str(archive.key), why=why) for archive in late)]
 
     async def search(
@@ -114,8 +114,8 @@ class ErasureArchives:
         Raises `UnfinishedError` as the reader does.
         """
         searches: list[KeySearch] = []
-        for one in archives:
-            repository = await self._open(one)
+        for entry in archives:
+            repository = await self._open(entry)
             for topic in await repository.catalog.topics():
                 if topic.name == self.erasure.spec.topic:
                     searches += await self._search_topic(repository, topic.topic_id, reader, key, any_id=any_id)
@@ -124,10 +124,10 @@ class ErasureArchives:
         return searches
 
     async def find_unhidden(
-        self, one: ErasureInArchive, target: ErasureTarget, ends: Mapping[int, int], admin: KafkaAdmin, key: bytes
+        self, entry: ErasureInArchive, target: ErasureTarget, ends: Mapping[int, int], admin: KafkaAdmin, key: bytes
     ) -> dict[PartitionId, int]:
         """These ``ends`` of Kafka's topic and all of earlier topics of its name; nothing if the key is hidden there."""
-        repository = await self._open(one)
+        repository = await self._open(entry)
         catalog = repository.catalog
         live = target.topic.id if target.topic else None
         places = {PartitionId(live, number): end for number, end in ends.items()} if live else {}
@@ -144,39 +144,41 @@ class ErasureArchives:
         # An expired topic may have had this name. An end of 0 hides nothing in it, but has its keys destroyed in time.
         return {PartitionId(topic_id, 0): 0 for topic_id in await _find_expired_topics(repository)} | places
 
-    async def hide(self, one: ErasureInArchive, ends: Mapping[PartitionId, int], key: bytes) -> int:
+    async def hide(self, entry: ErasureInArchive, ends: Mapping[PartitionId, int], key: bytes) -> int:
         """Hide the key below ``ends``, if there are any, and return the number of the archive's amendments."""
         from sluice.archive.erased_keys import erase_key
 
-        catalog = (await self._open(one)).catalog
+        catalog = (await self._open(entry)).catalog
         if ends:
             await catalog.amend(erase_key(self._id, key, ends))
         return catalog.amendments.count
 
-    async def stop_readers(self, one: ErasureInArchive) -> None:
+    async def stop_readers(self, entry: ErasureInArchive) -> None:
         """Replace the workers that may have read the key before it was hidden. Raises `WaitingError` while any runs."""
-        if pods := await withdraw_grants(self.context, one.archive_id, one.amendments or 0):
-            message = f"Archive {one.name} hides the key. Sluice waits for the end of {name_items('pod', pods)}"
+        if pods := await withdraw_grants(self.context, entry.archive_id, entry.amendments or 0):
+            message = f"Archive {entry.name} hides the key. Sluice waits for the end of {name_items('pod', pods)}"
             raise WaitingError(Reason.PROGRESSING, message, _WORKERS_SECONDS)
 
-    def promise(self, one: ErasureInArchive, now: datetime) -> ErasureInArchive:
+    def promise(self, entry: ErasureInArchive, now: datetime) -> ErasureInArchive:
         """The part of an archive that hides the key, or more of its records, with its date."""
-        archive = self._find(one)
+        archive = self._find(entry)
         date = promise_unreadable(archive, now) if archive else None
-        return one.model_copy(update={"hidden_at": one.hidden_at or now, "unreadable_from": date})
+        return entry.model_copy(update={"hidden_at": entry.hidden_at or now, "unreadable_from": date})
 
-    async def follow(self, one: ErasureInArchive, admin: KafkaAdmin, now: datetime) -> ErasureInArchive:
+    async def follow(self, entry: ErasureInArchive, admin: KafkaAdmin, now: datetime) -> ErasureInArchive:
         """The part of an archive as it is now. A date stays as long as it is true."""
 
         def tell(date: datetime | None, note: str | None = None, *, destroyed: bool = False) -> ErasureInArchive:
-            return one.model_copy(update={"unreadable_from": date, "note": note, "destroyed": destroyed})
+            return entry.model_copy(update={"unreadable_from": date, "note": note, "destroyed": destroyed})
 
-        if (archive := self._find(one)) is None:
-            return tell(None, f"no Archive has archive {one.archive_id} any more. Apply it again, or empty its bucket")
+        if (archive := self._find(entry)) is None:
+            return tell(
+                None, f"no Archive has archive {entry.archive_id} any more. Apply it again, or empty its bucket"
+            )
         repository = await self.context.archives.open(archive)
         amendments = repository.catalog.amendments
         numbers = [number for number, erased in enumerate(amendments.erased) if erased.erasure == self._id]
-        one = one.model_copy(update={"amendments": (one.amendments or amendments.count) if numbers else None})
+        entry = entry.model_copy(update={"amendments": (entry.amendments or amendments.count) if numbers else None})
         if not numbers:  # the erasure stopped just before, or the bucket was put back from a copy
             return tell(None)
         if are_removed(numbers, archive.status.erasures):
@@ -184,11 +186,11 @@ class ErasureArchives:
                 _, destruction = await repository.keyrings.read_destruction()
                 if destruction.due_ms is None or self._id not in destruction.erasures:
                     return tell(now, destroyed=True)
-                date = max(filter(None, (one.unreadable_from, read_time(destruction.due_ms))))
+                date = max(filter(None, (entry.unreadable_from, read_time(destruction.due_ms))))
                 late = "it hasn't destroyed their keys in time. See its condition Ready"
                 return tell(date) if now <= date else tell(None, late)
-            if one.note == _LOCKED and one.unreadable_from and now < one.unreadable_from - _DELETION_DELAY:
-                return one  # Erasures wait for as long as keep, so hundreds would try to delete each hour
+            if entry.note == _LOCKED and entry.unreadable_from and now < entry.unreadable_from - _DELETION_DELAY:
+                return entry  # Erasures wait for as long as keep, so hundreds would try to delete each hour
             try:
                 until = await repository.keyrings.destroy_former(_list_former_keys(amendments, numbers[-1]))
             except BucketRefusedError:
@@ -198,13 +200,13 @@ class ErasureArchives:
             return tell(read_time(until) + _DELETION_DELAY, _LOCKED)
         if hold := (await read_archived_holds(self.context, self.cluster, admin)).get(self.erasure.spec.topic):
             return tell(None, f"{hold} {_HELD}")
-        if one.note and one.note.endswith(_HELD):
+        if entry.note and entry.note.endswith(_HELD):
             return tell(promise_unreadable(archive, now))
-        if one.unreadable_from is None or now > one.unreadable_from:
+        if entry.unreadable_from is None or now > entry.unreadable_from:
             return tell(
                 None, "it hasn't written their days again in time. See its conditions ErasuresComplete and Ready"
             )
-        return tell(max(one.unreadable_from, promise_unreadable(archive, one.hidden_at or now)))
+        return tell(max(entry.unreadable_from, promise_unreadable(archive, entry.hidden_at or now)))
 
     @property
     def _id(self) -> str:
@@ -212,7 +214,9 @@ class ErasureArchives:
 
     def _list_rehearsals(self, found: Mapping[str, ErasureInArchive], target: ErasureTarget) -> Iterator[Copy]:
         """The topic in other Kafkas that were restored from these archives before they hid the key."""
-        hidden = {one.archive_id: format_time(one.hidden_at) for one in self.erasure.status.archives if one.hidden_at}
+        hidden = {
+            entry.archive_id: format_time(entry.hidden_at) for entry in self.erasure.status.archives if entry.hidden_at
+        }
         for body in sorted(self.context.index.list("MessagingCluster"), key=key_of):
             restore = (body.get("status") or {}).get("restore") or {}
             start, source = restore.get("startTime"), found.get(restore.get("archiveId", ""))
@@ -246,12 +250,12 @@ class ErasureArchives:
         policies = find_policies(self.context, self.cluster, topics, lambda policy: policy.residency)
         return bool(select_topics(archive.spec, self.cluster, topics, bodies, policies, ()).names)
 
-    def _find(self, one: ErasureInArchive) -> Archive | None:
-        return next((archive for archive in self.list_all() if archive.status.archive_id == one.archive_id), None)
+    def _find(self, entry: ErasureInArchive) -> Archive | None:
+        return next((archive for archive in self.list_all() if archive.status.archive_id == entry.archive_id), None)
 
-    async def _open(self, one: ErasureInArchive) -> ArchiveRepository:
-        if (archive := self._find(one)) is None:
-            message = f"no Archive has id {one.archive_id} now. Apply {one.name} again, or create another Erasure"
+    async def _open(self, entry: ErasureInArchive) -> ArchiveRepository:
+        if (archive := self._find(entry)) is None:
+            message = f"no Archive has id {entry.archive_id} now. Apply {entry.name} again, or create another Erasure"
             raise WaitingError(Reason.ARCHIVE_NOT_FOUND, message, 10.0)
         return await self.context.archives.open(archive)
 

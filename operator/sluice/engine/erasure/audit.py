@@ -48,7 +48,7 @@ async def audit_erasure_result(
         "tombstones": [place.manifest() for place in status.compaction.tombstones] if status.compaction else [],
         "copies": [copy.manifest() for copy in status.copies],
         "message": f"{result.phase.value}: {describe_result(result, status)}",
-        **({"archives": [one.manifest() for one in hidden]} if (hidden := list_hidden(status)) else {}),
+        **({"archives": [entry.manifest() for entry in hidden]} if (hidden := list_hidden(status)) else {}),
     }
     # A date or a list of copies may be corrected any number of times.
     version = [result.phase.value]

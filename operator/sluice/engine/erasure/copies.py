@@ -117,7 +117,7 @@ def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
     restore = ((context.index.get(own) or {}).get("status") or {}).get("restore") or {}
     return {
         *(archive.status.archive_id for cluster in siblings for archive in context.archives.of_cluster(cluster)),
-        *(one.archive_id for one in erasure.status.archives),
+        *(entry.archive_id for entry in erasure.status.archives),
         restore.get("archiveId") if "startTime" in restore else None,
     }
 

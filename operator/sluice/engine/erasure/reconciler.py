@@ -199,7 +199,7 @@ class ErasureLifecycle:
             return None
         cluster, admin = await self._connect()
         archives = ErasureArchives(self.context, self.erasure, cluster)
-        parts = [await archives.follow(one, admin, now) if one in readable else one for one in status.archives]
+        parts = [await archives.follow(entry, admin, now) if entry in readable else entry for entry in status.archives]
         if parts == status.archives:
             return None
         result = await_archives(self.result, status.model_copy(update={"archives": parts}), now)

@@ -193,20 +193,20 @@ class ErasureRun:
         await read_fresh(self.context, self.erasure)
         keys = key_search.list_erased_keys(self.key.value, plan)
         for number, key in product(range(len(self.erasure.status.archives)), keys):
-            one = self.erasure.status.archives[number]
-            places = await self._archives.find_unhidden(one, self.target, ends, self.admin, key)
-            if places or one.amendments is None:
-                begun = self._archives.promise(one, self._now)
+            entry = self.erasure.status.archives[number]
+            places = await self._archives.find_unhidden(entry, self.target, ends, self.admin, key)
+            if places or entry.amendments is None:
+                begun = self._archives.promise(entry, self._now)
                 await self._save_archive(number, begun, None)  # first, so that no result says that nothing was erased
-                await self._save_archive(number, begun, await self._archives.hide(one, places, key))
-        for one in self.erasure.status.archives:
-            await self._archives.stop_readers(one)
+                await self._save_archive(number, begun, await self._archives.hide(entry, places, key))
+        for entry in self.erasure.status.archives:
+            await self._archives.stop_readers(entry)
         return True
 
-    async def _save_archive(self, number: int, one: ErasureInArchive, amendments: int | None) -> None:
+    async def _save_archive(self, number: int, entry: ErasureInArchive, amendments: int | None) -> None:
         """Save an archive's part. Searches keep their progress, so that a wait for workers repeats none."""
-        one = one.model_copy(update={"amendments": amendments})
-        archives = [one if at == number else other for at, other in enumerate(self.erasure.status.archives)]
+        entry = entry.model_copy(update={"amendments": amendments})
+        archives = [entry if at == number else other for at, other in enumerate(self.erasure.status.archives)]
         self.erasure = await save_erasure_status(self.context, self.erasure, archives=archives)
 
     async def _refuse(self, why: str) -> None:
@@ -333,7 +333,7 @@ class ErasureRun:
             await self._save_result(results.written_again_result(self._name, place, self._now))
             return []
         ends = dict(enumerate(plan.ends)) | {
-            one.span.partition: one.end for one in since if one.span.partition in marked
+            reading.span.partition: reading.end for reading in since if reading.span.partition in marked
         }
         if await self._hide(key_search.add_schema_ids(plan, plan.schema_ids, since), ends):  # now with the tombstones
             await self._save_result(results.proved_result(self._name, plan, self.target, before, since, self._now))

@@ -69,7 +69,7 @@ class ReplayAudit:
             **({"topics": [topic.manifest() for topic in plan.topics]} if plan.topics else {}),
             **({"sourceSchemaHash": plan.source_schema_hash} if plan.source_schema_hash else {}),
             **({"targetSchemaHash": plan.target_schema_hash} if plan.target_schema_hash else {}),
-            **({"schemaMap": [one.manifest() for one in plan.schema_map]} if plan.schema_map else {}),
+            **({"schemaMap": [mapping.manifest() for mapping in plan.schema_map]} if plan.schema_map else {}),
             "offsets": plan.offsets,
             "partitions": [[*filter(None, [p.topic]), p.partition, p.start, p.end] for p in plan.partitions],
         }

@@ -222,11 +222,13 @@ class RestoreWorkers:
             await self._jobs.set_pace(workers, Rates().to_json())
         settings = BATCH_LIMIT, COMPACTION_LAG, DELETE_RETENTION
         found = await current.admin.describe_topic_configs(dict.fromkeys(record.topic_ids, settings))
-        configs = {name: {key: one.value for key, one in of.items() if one.value} for name, of in found.items()}
+        configs = {
+            name: {key: setting.value for key, setting in of.items() if setting.value} for name, of in found.items()
+        }
         limits = {name: int(config.get(BATCH_LIMIT, 0)) for name, config in configs.items()}
         name = f"{current.cluster.namespace}/{current.cluster.name}"
         assignment = build_assignment(record.plan, name, current.run_name, routes.target, record.topic_ids, limits)
-        shards = len({one.shard for one in assignment.slices})
+        shards = len({part.shard for part in assignment.slices})
         return _PreparedWorkers(WorkerPlan(encode_assignment(assignment), shards, _EPOCH), granted.renew_at, configs)
 
     async def _remove_workers_with_grants(self, workers: WorkerSet) -> None:

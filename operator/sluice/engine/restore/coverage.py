@@ -58,7 +58,9 @@ async def warn_of_lost_exactness(current: RestorePass, plan: RestorePlan, positi
     They do so once the first copy has expired or is found damaged, and then no offset is missing. Topics that lack
     offsets have another warning. The restore has all its records, so it doesn't wait for the bucket.
     """
-    lacking = {place.topic for place, one in positions.items() if one.counts.invalid or one.counts.expired}
+    lacking = {
+        place.topic for place, position in positions.items() if position.counts.invalid or position.counts.expired
+    }
     compacted = [topic for topic in plan.topics if (topic.is_compacted or topic.was_compacted) and not topic.is_journal]
     if not (topics := [topic for topic in compacted if topic.is_exact and topic.name not in lacking]):
         return []

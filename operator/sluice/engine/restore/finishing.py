@@ -70,7 +70,11 @@ async def require_no_other_writer(
         if not all(batch.transactional for batch in split_batches(memoryview(bytearray(data or b"")), str(place)))
     }
     listed = await admin.list_transactions()
-    others = {one.producer_id for one in listed if not one.transactional_id.startswith(current.run_name)}
+    others = {
+        transaction.producer_id
+        for transaction in listed
+        if not transaction.transactional_id.startswith(current.run_name)
+    }
     mixed |= {at for at, of in (await admin.describe_producers(list(ends))).items() if has_other_producer(of, others)}
     if mixed:
         raise block_restore(
@@ -128,7 +132,7 @@ async def _update_ledger(
         for id_ in former[at.topic]
     }
     found = replays.find_replays({*new_ids, *new_ids.values()})
-    for entry in [one.entry async for one in found if isinstance(one, KnownReplay) and _has_copied(one)]:
+    for entry in [replay.entry async for replay in found if isinstance(replay, KnownReplay) and _has_copied(replay)]:
         if (moved := move_replay_plan(entry.plan, new_ids, ends)) == entry.plan:
             continue
         state, why = entry.state, entry.refusal

@@ -201,10 +201,10 @@ class ClusterRestores:
             return status
         if restore.phase in ENDED:
             shown = [
-                one.model_copy(update={"message": f"{one.message}. {restore.message}"})
-                if one.type == ConditionType.READY
-                else one
-                for one in shown
+                condition.model_copy(update={"message": f"{condition.message}. {restore.message}"})
+                if condition.type == ConditionType.READY
+                else condition
+                for condition in shown
             ]
         else:
             if reason is Reason.RESTORING and restore.phase is RestorePhase.AWAITING_APPROVAL:
@@ -213,7 +213,14 @@ class ClusterRestores:
             own = make(
                 self._context.index.resource(cluster.key) or cluster, self._context.clock(), reason, restore.message
             )
-            shown = [*own, *(one for one in shown if one.type not in (ConditionType.READY, ConditionType.RECONCILING))]
+            shown = [
+                *own,
+                *(
+                    condition
+                    for condition in shown
+                    if condition.type not in (ConditionType.READY, ConditionType.RECONCILING)
+                ),
+            ]
         return status.model_copy(update={"conditions": shown})
 
 

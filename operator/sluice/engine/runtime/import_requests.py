@@ -121,9 +121,9 @@ class InventoryRequests:
 async def add_archives(context: Context, cluster: Key, facts: RetentionFacts) -> RetentionFacts:
     """The facts with a cluster's Archives. Of those with a topic, the longest ``keep`` says when it is gone."""
     keys = map(key_of, context.index.of_cluster(cluster, "Archive"))
-    archives: list[Archive] = [one for key in sorted(keys) if (one := get_readable(context, key))]
+    archives: list[Archive] = [readable for key in sorted(keys) if (readable := get_readable(context, key))]
     counted: set[str] = set()
-    for archive in sorted(archives, key=lambda one: -milliseconds(find_keep_in_force(one))):
+    for archive in sorted(archives, key=lambda archive: -milliseconds(find_keep_in_force(archive))):
         keep = find_keep_in_force(archive)
         try:
             names = {topic.name for topic in await (await context.archives.open(archive)).catalog.topics()}

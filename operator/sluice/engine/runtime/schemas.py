@@ -96,7 +96,7 @@ async def find_current_version(
     if spec.definition is not None:
         found = await client.find_version(subject, make_text(spec))
         return found and replace(found, text=make_text(spec)), versions
-    latest = next((one.version for one in reversed(versions) if not one.is_deleted), None)
+    latest = next((registered.version for registered in reversed(versions) if not registered.is_deleted), None)
     if latest is not None and latest.text.format != spec.format:
         why = f"the latest version of subject {subject} has format {latest.text.format}: correct spec.schema.format"
         raise UserError(Reason.SCHEMA_INVALID, why)
@@ -125,7 +125,7 @@ class TopicSchemas:
         """Connect to the cluster's registry for the time of the block."""
         context, access = self._context, await self._read_access(cluster)
         pace = self._paces.setdefault(access.url.rstrip("/"), RegistryPace())
-        for key in [key for key, one in self._known.items() if context.clock() >= one.since + _FORGET]:
+        for key in [key for key, registry in self._known.items() if context.clock() >= registry.since + _FORGET]:
             del self._known[key]
         if cluster.key not in self._known or self._known[cluster.key].access != access:
             self._known[cluster.key] = _KnownRegistry(access, context.clock(), pace)
@@ -174,14 +174,16 @@ class TopicSchemas:
             if current is None:
                 why = f"subject {subject} doesn't have the schema of {key_of(topic)}: see its condition SchemaReady"
                 raise WaitingError(Reason.SCHEMA_NOT_REGISTERED, why)
-            earlier = await asyncio.to_thread(lambda: [apply_options(one.version, spec) for one in versions])
+            earlier = await asyncio.to_thread(
+                lambda: [apply_options(registered.version, spec) for registered in versions]
+            )
             schema = replace(
                 schema,
                 definition=current.text.definition,
                 imports=current.text.imports,
                 schema_id=current.id,
                 versions=tuple({v.id: v for v in (*earlier, current)}.values()),
-                key_versions=tuple(one.version for one in keys),
+                key_versions=tuple(registered.version for registered in keys),
                 registry=cluster.spec.schema_registry.url.rstrip("/") if cluster.spec.schema_registry else None,
             )
         stored = read_what_is_known(SchemaStatus, (topic.get("status") or {}).get("schema") or {})

@@ -84,7 +84,9 @@ def approvals_for(context: Context, cluster: Cluster, names: Collection[str]) ->
 
 def find_at_most_once_topics(context: Context, cluster: Cluster, names: Collection[str]) -> list[str]:
     """The topics among these in which no record may be delivered twice. Raises as `find_policies`."""
-    return sorted({policy.topic for policy in find_policies(context, cluster, names, lambda one: one.at_most_once)})
+    return sorted(
+        {policy.topic for policy in find_policies(context, cluster, names, lambda policy: policy.at_most_once)}
+    )
 
 
 def _require_kafka_id(cluster: Cluster) -> None:

@@ -231,9 +231,13 @@ class LogSampler(_DeliveryStep):
 def _read_verdicts(topic: Topic, types: list[ConditionType], found: TopicDescription) -> _Verdicts:
     """The verdicts in the status, if they are about this spec and this topic."""
     return {
-        ConditionType(one.type): DeliveryVerdict(_TRUTH.get(one.status), Reason(one.reason), one.message)
-        for one in topic.status.conditions
-        if one.type in types and one.reason in set(Reason) and one.observed_generation == topic.generation
+        ConditionType(condition.type): DeliveryVerdict(
+            _TRUTH.get(condition.status), Reason(condition.reason), condition.message
+        )
+        for condition in topic.status.conditions
+        if condition.type in types
+        and condition.reason in set(Reason)
+        and condition.observed_generation == topic.generation
         if topic.status.topic_id == (found.id or None)
     }
 

@@ -65,8 +65,8 @@ class KeyPlaces:
         split, first = np.unique(key_of[elsewhere], return_index=True)
         known["split"][split] = True
         for key, row in zip(split[: _EXAMPLES - len(counts.split_examples)], elsewhere[first], strict=False):
-            one, other = ((int(place["partition"]), int(place["offset"])) for place in (known[key], rows[row]))
-            counts.split_examples.append((one, other))
+            earlier, other = ((int(place["partition"]), int(place["offset"])) for place in (known[key], rows[row]))
+            counts.split_examples.append((earlier, other))
         while len(known) > self._most:
             counts.one_key_in *= 2
             known = known[self._is_kept(known["hash"])]

@@ -153,7 +153,14 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
 def _find_present_condition(topic: Topic) -> Condition | None:
     """``SchemaReady``, if it is about the Topic's present spec."""
     conditions = topic.status.conditions
-    return next((one for one in conditions if one.type == _READY and one.observed_generation == topic.generation), None)
+    return next(
+        (
+            condition
+            for condition in conditions
+            if condition.type == _READY and condition.observed_generation == topic.generation
+        ),
+        None,
+    )
 
 
 def _is_routine(topic: Topic) -> bool:
@@ -206,7 +213,9 @@ async def _sync_subject(
     text, notes = current.text if current else make_text(spec), []
     if current is None:
         permit(subject)
-        if stored and (lost := explain_lost_subject(spec, subject, stored, [one.version for one in versions])):
+        if stored and (
+            lost := explain_lost_subject(spec, subject, stored, [registered.version for registered in versions])
+        ):
             raise UserError(Reason.SCHEMA_NOT_REGISTERED, lost)
     if current is None or (stored is not None and stored.id != current.id):
         verdict = await asyncio.to_thread(_compare_with_subject, spec, text, current, stored, versions)
@@ -227,7 +236,9 @@ async def _sync_subject(
         current, versions = await client.register(subject, text, permit), await client.read_subject(subject)
     if level and level != present:
         await client.write_level(subject, level)
-    listed = [VersionStatus(version=v.number, id=v.id, guid=v.guid) for v in (one.version for one in versions)]
+    listed = [
+        VersionStatus(version=v.number, id=v.id, guid=v.guid) for v in (registered.version for registered in versions)
+    ]
     status = SchemaStatus(
         version=current.number,
         id=current.id,
@@ -252,12 +263,12 @@ def _compare_with_subject(
     versions: Sequence[RegisteredVersion],
 ) -> SchemaVerdict:
     """Compare with the Topic's former version, and a text that the subject lacks also with the subject's latest."""
-    versions = [replace(one, version=apply_options(one.version, spec)) for one in versions]
-    live = [one.version for one in versions if not one.is_deleted]
-    deleted = [one.version for one in versions if one.is_deleted]
-    latest = [one.version for one in versions if stored and one.version.id == stored.id][-1:]
+    versions = [replace(registered, version=apply_options(registered.version, spec)) for registered in versions]
+    live = [registered.version for registered in versions if not registered.is_deleted]
+    deleted = [registered.version for registered in versions if registered.is_deleted]
+    latest = [registered.version for registered in versions if stored and registered.version.id == stored.id][-1:]
     # The records of a soft-deleted version stay in the log.
-    others = [one.version for one in versions] if spec.against is Against.RETAINED else live
+    others = [registered.version for registered in versions] if spec.against is Against.RETAINED else live
     return compatibility.compare_versions(spec, text, latest if found else [*live[-1:], *latest], others, deleted)
 
 
@@ -289,7 +300,7 @@ def _report_delay(scan: TopicScan, topic: Topic, spec: TopicSchema) -> StepRepor
             scan.schema_problems[topic.key] = Problem(Reason.PROGRESSING, _WAITS_FOR_TURN, waiting=True)
         waiting = make_condition(_READY, None, Reason.PROGRESSING, _WAITS_FOR_TURN)
         return StepReport({"schema_": topic.status.schema_}, [waiting], again=ROUTINE_SECONDS)
-    conditions = {one.type: one for one in topic.status.conditions}
+    conditions = {condition.type: condition for condition in topic.status.conditions}
     if (ready := conditions.get(ConditionType.READY)) and ready.status == "False" and ready.reason == present.reason:
         is_waiting = ConditionType.RECONCILING in conditions
         scan.schema_problems[topic.key] = Problem(Reason(ready.reason), ready.message, waiting=is_waiting)
@@ -313,7 +324,7 @@ def _report_problem(scan: TopicScan, topic: Topic, spec: TopicSchema, error: Use
 def _report_failing(
     scan: TopicScan, topic: Topic, status: SchemaStatus | None, reason: Reason, message: str
 ) -> StepReport:
-    if not any(one.type == _READY and one.reason == reason for one in topic.status.conditions):
+    if not any(condition.type == _READY and condition.reason == reason for condition in topic.status.conditions):
         scan.context.events.publish(topic, "Warning", reason, message)
     condition = make_condition(_READY, None if reason in _UNDECIDED else False, reason, message)
     return StepReport({"schema_": status}, [condition])

@@ -45,7 +45,9 @@ WATCH_SECONDS: Final = 60.0
 async def refuse_invalid_specs(scan: TopicScan) -> Reports:
     """Step: end the pass of Topics that don't own their topic. No later step may read it, or describe it."""
     problems = {key: plan.problem for key, plan in scan.applied.items() if plan.problem is not None}
-    return {key: problem_to_error(one) for key, one in problems.items() if one.reason is Reason.INVALID_SPEC}
+    return {
+        key: problem_to_error(problem) for key, problem in problems.items() if problem.reason is Reason.INVALID_SPEC
+    }
 
 
 async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
@@ -113,8 +115,8 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     _publish_verdicts(context, topic, scan.verdicts.get(topic.key, ()), written)
     if error is not None:
         raise error
-    watching = [one for one in reports if (one.again or one.conditions) and one.again != math.inf]
-    again = min((one.again or WATCH_SECONDS for one in watching), default=None)
+    watching = [report for report in reports if (report.again or report.conditions) and report.again != math.inf]
+    again = min((report.again or WATCH_SECONDS for report in watching), default=None)
     if problem is not None:
         raise problem_to_error(problem, again)
     return Outcome(requeue_after=REASSIGNMENT_SECONDS if moving else again)

@@ -32,7 +32,9 @@ async def replace_after_restore(context: Context, windows: Sequence[DeletedTopic
     if isinstance(restored, Exception):
         return {window.key: restored for window in windows}
     former = [window for window in windows if restored.is_former(window.spec.topic_id)]
-    answers = await call_each(former, lambda one: _replace(context, one, restored.current_id(one.spec.topic_id)))
+    answers = await call_each(
+        former, lambda window: _replace(context, window, restored.current_id(window.spec.topic_id))
+    )
     return dict(zip((window.key for window in former), answers, strict=True))
 
 

@@ -108,7 +108,9 @@ class OffsetAdmin(TopicAdmin):
             topics=[
                 topic(
                     name=name,
-                    partitions=[topic.ListOffsetsPartition(partition_index=one, timestamp=LATEST) for one in numbers],
+                    partitions=[
+                        topic.ListOffsetsPartition(partition_index=number, timestamp=LATEST) for number in numbers
+                    ],
                 )
                 for name, numbers in partitions_by_topic(partitions).items()
             ],
@@ -425,7 +427,10 @@ def _is_aborted(records: bytes | None, aborted: Iterable[Any]) -> bool:
     batch = DefaultRecordBatch(bytes(records)[: DefaultRecordBatch.HEADER_STRUCT.size])
     if batch.magic != MAGIC_2 or not batch.is_transactional:
         return False
-    return any(one.producer_id == batch.producer_id and one.first_offset <= batch.base_offset for one in aborted)
+    return any(
+        transaction.producer_id == batch.producer_id and transaction.first_offset <= batch.base_offset
+        for transaction in aborted
+    )
 
 
 def _batch_time(records: bytes | None) -> BatchTime | None:

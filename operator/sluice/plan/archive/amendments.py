@@ -95,17 +95,19 @@ class Amendments:
     def replaced_by_day(self) -> Mapping[tuple[str, str], Sequence[ReplacedKey]]:
         """The replacements that have a listing, in their order, by topic id and day."""
         found: dict[tuple[str, str], list[ReplacedKey]] = {}
-        for one in self.replaced:
-            if one.listing:
-                found.setdefault(one.key[:2], []).append(one)
+        for replacement in self.replaced:
+            if replacement.listing:
+                found.setdefault(replacement.key[:2], []).append(replacement)
         return found
 
     def add(self, *amendments: Amendment) -> Amendments:
         """The sum with more amendments. Each call copies it, so add many at once."""
         return Amendments(
             self.count + len(amendments),
-            self.timelines + tuple(one for one in amendments if isinstance(one, NewTimeline)),
-            self.erased + tuple(one for one in amendments if isinstance(one, ErasedKey)),
-            self.replaced + tuple(one for one in amendments if isinstance(one, ReplacedKey)),
-            next((one for one in reversed(amendments) if isinstance(one, ArchiveExpiry)), self.expiry),
+            self.timelines + tuple(amendment for amendment in amendments if isinstance(amendment, NewTimeline)),
+            self.erased + tuple(amendment for amendment in amendments if isinstance(amendment, ErasedKey)),
+            self.replaced + tuple(amendment for amendment in amendments if isinstance(amendment, ReplacedKey)),
+            next(
+                (amendment for amendment in reversed(amendments) if isinstance(amendment, ArchiveExpiry)), self.expiry
+            ),
         )

@@ -61,7 +61,11 @@ def find_ceilings(cluster: Cluster, bodies: Iterable[Body]) -> dict[str, TopicCe
 
 def _list_ceilings(cluster: Cluster, parts: Iterable[Mapping[str, Any]]) -> Iterator[TopicCeiling]:
     """A spec names its class, and a status has the values that were applied."""
-    classes = {one.name: one.manifest() for one in cluster.spec.retention.classes} if cluster.spec.retention else {}
+    classes = (
+        {retention_class.name: retention_class.manifest() for retention_class in cluster.spec.retention.classes}
+        if cluster.spec.retention
+        else {}
+    )
     for retention in filter(None, (part.get("retention") for part in parts)):
         values = retention if "keep" in retention else classes.get(retention.get("class"), {})
         if at_most := values.get("atMost"):

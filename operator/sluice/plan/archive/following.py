@@ -75,7 +75,9 @@ def list_other_topics(in_kafka: Iterable[TopicDescription], names: Container[str
 
     Topics whose ids aren't ``known`` come first, because the operator hasn't seen them yet.
     """
-    others = (one for one in in_kafka if one.name not in names and not one.internal and is_restorable(one.name))
+    others = (
+        topic for topic in in_kafka if topic.name not in names and not topic.internal and is_restorable(topic.name)
+    )
     return [topic.name for topic in sorted(others, key=lambda topic: (topic.id in known, topic.name))]
 
 

@@ -37,22 +37,22 @@ def join_replacements(
     """
     joined: list[ReplacedKey] = []
     replaced_up_to: dict[KeyId, int] = {}
-    for one in of_day:
-        chunks = listed[one.listing]
-        sources = [at for at, each in enumerate(joined) if (its := listed[each.listing]) and its.key == one.key]
-        if one.key in present:
-            joined.append(one)
-        elif chunks is None or chunks.last_commit <= replaced_up_to.get(one.key, 0):
+    for replacement in of_day:
+        chunks = listed[replacement.listing]
+        sources = [at for at, each in enumerate(joined) if (its := listed[each.listing]) and its.key == replacement.key]
+        if replacement.key in present:
+            joined.append(replacement)
+        elif chunks is None or chunks.last_commit <= replaced_up_to.get(replacement.key, 0):
             pass  # it has no chunks, or two Jobs have replaced the same key
         elif (
             len(sources) == 1
             and (source := joined[sources[0]]).key not in present
             and chunks.last_commit <= source.last_commit  # or else the writer has used that listing's key too
         ):
-            joined[sources[0]] = replace(source, listing=one.listing)
+            joined[sources[0]] = replace(source, listing=replacement.listing)
         else:
-            joined.append(one)
-        replaced_up_to.setdefault(one.key, one.last_commit)
+            joined.append(replacement)
+        replaced_up_to.setdefault(replacement.key, replacement.last_commit)
     return joined
 
 
@@ -64,21 +64,21 @@ def list_last_dropped(amendments: Amendments, present: Container[KeyId]) -> list
     """
     numbers, lowest = _number_erasures(amendments), dict[tuple[str, str], int]()
     found = []
-    for one in reversed(amendments.replaced):
-        if one.key not in present and (own := [numbers[uid] for uid in one.erasures if uid in numbers]):
-            month, first = (one.key.topic_id, one.key.day[:7]), min(own)
+    for replacement in reversed(amendments.replaced):
+        if replacement.key not in present and (own := [numbers[uid] for uid in replacement.erasures if uid in numbers]):
+            month, first = (replacement.key.topic_id, replacement.key.day[:7]), min(own)
             if month not in lowest or first < lowest[month]:
                 lowest[month] = first
-                found.append(ReplacedKey(one.key, "", 0, (amendments.erased[first].erasure,)))
+                found.append(ReplacedKey(replacement.key, "", 0, (amendments.erased[first].erasure,)))
     return found[::-1]
 
 
 def list_awaited(amendments: Amendments) -> set[int]:
     """The numbers of the erased keys whose Erasures may still wait for a replaced key to be destroyed."""
     numbers, lowest = _number_erasures(amendments), dict[str, int]()
-    for one in amendments.replaced:
-        for number in (numbers[uid] for uid in one.erasures if uid in numbers):
-            lowest[one.key.topic_id] = min(number, lowest.get(one.key.topic_id, number))
+    for replacement in amendments.replaced:
+        for number in (numbers[uid] for uid in replacement.erasures if uid in numbers):
+            lowest[replacement.key.topic_id] = min(number, lowest.get(replacement.key.topic_id, number))
     return {
         number
         for number, key in enumerate(amendments.erased)
@@ -96,12 +96,18 @@ def is_worth_storing(before: Amendments, after: Amendments, first_days: Mapping[
     """Whether a shorter sum pays for the up to 64 amendments that it takes: always if it frees a listing."""
 
     def list_read(total: Amendments) -> set[str]:
-        return {one.listing for one in total.replaced if one.listing and not has_expired(one.key, first_days)}
+        return {
+            replacement.listing
+            for replacement in total.replaced
+            if replacement.listing and not has_expired(replacement.key, first_days)
+        }
 
     def count(total: Amendments) -> int:
         return len(total.replaced) + sum(bool(key.ends) for key in total.erased)
 
-    finished = sum(one.are_packs_deleted for one in after.replaced) - sum(r.are_packs_deleted for r in before.replaced)
+    finished = sum(replacement.are_packs_deleted for replacement in after.replaced) - sum(
+        r.are_packs_deleted for r in before.replaced
+    )
     is_shorter = count(before) - count(after) >= max(1, _SHARE_WORTH_FORGETTING * count(before))
     return list_read(before) != list_read(after) or is_shorter or finished >= _DAYS_WORTH_NOTING
 

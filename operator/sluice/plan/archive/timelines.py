@@ -88,4 +88,4 @@ def choose_timeline(
 
 def choose_writing_archive(archives: Iterable[Archive]) -> Key:
     """Of Archives with the same Kafka and archive, the one that writes: one with a writer, else the oldest."""
-    return min(archives, key=lambda one: (one.status.writer_since is None, one.created, one.key)).key
+    return min(archives, key=lambda archive: (archive.status.writer_since is None, archive.created, archive.key)).key

@@ -40,9 +40,9 @@ def list_encodings(text: str, finder: VersionFinder, *, with_bare: bool) -> list
     with suppress(MisfitError):
         texts.append(format_json(parse_exactly(text.encode())))
     for version in finder.versions:
-        for one in texts:
+        for candidate in texts:
             with suppress(MisfitError):
-                payload = _encode_payload(one, finder, version)
+                payload = _encode_payload(candidate, finder, version)
                 if version.id is not None:
                     found.append(Frame(version.id, finder.find_indexes(version)).encode() + payload)
                 found += [payload] * with_bare

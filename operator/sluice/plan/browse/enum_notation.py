@@ -44,7 +44,9 @@ def renumber_enums(descriptor: Any, data: Any, types: Mapping[str, str]) -> Any:
 
 
 def _find_field(descriptor: Any, key: str) -> Any:
-    return descriptor.fields_by_name.get(key) or next((one for one in descriptor.fields if one.json_name == key), None)
+    return descriptor.fields_by_name.get(key) or next(
+        (field for field in descriptor.fields if field.json_name == key), None
+    )
 
 
 def _find_item(field: Any) -> Any:
@@ -89,13 +91,13 @@ def _renumber_message(descriptor: Any, data: Any, path: _Path, shown: Mapping[_P
 
 
 def _choose_number(enum: Any, number: int, where: str, shown: Mapping[int, _ShownEnum]) -> int:
-    numbers = {one.name: one.number for one in enum.values}
+    numbers = {value.name: value.number for value in enum.values}
     remedy = f"give it one of the names of {enum.full_name}"
     if number in shown:
         if (found := shown[number].find_number(numbers, enum.full_name)) is None:
             raise MisfitError(f"{where} is {shown[number].name}, which the topic's schema lacks; {remedy}")
         return found
-    if any(one.find_number(numbers, enum.full_name) != one.number for one in shown.values()):
+    if any(shown_enum.find_number(numbers, enum.full_name) != shown_enum.number for shown_enum in shown.values()):
         raise MisfitError(f"{where} is {number}, but the line is from a schema with other numbers; {remedy}")
     return number
 

@@ -54,21 +54,23 @@ class KeyPlacer:
         """The partitioners that may be the writers', and a note."""
         places = [(key, partition) for key, partitions in self._seen.items() for partition in partitions]
         missed = {
-            one: [(hashed, at) for key, at in places if (hashed := self._hash(key, one)) % self._count != at]
-            for one in _HASHES
+            candidate: [
+                (hashed, at) for key, at in places if (hashed := self._hash(key, candidate)) % self._count != at
+            ]
+            for candidate in _HASHES
         }
         fewest, seen = min(map(len, missed.values())), format_count(len(places), "key")
         if fewest * _KEYS_FOR_A_STRAY <= len(places):
-            best = [one for one in _HASHES if len(missed[one]) == fewest]
+            best = [candidate for candidate in _HASHES if len(missed[candidate]) == fewest]
             if best[0] is Partitioner.MURMUR2 and not fewest:
                 return best, ""
             share = f"{len(places) - fewest:,} of {seen}"
             return best, f"Keys were placed by {best[0]}, which fits {share} in the topic. To be sure, set {_DECLARE}"
-        for one in _HASHES:
+        for partitioner in _HASHES:
             for former in range(1, self._count):
-                if all(hashed % former == at for hashed, at in missed[one]):
-                    return [one], (
-                        f"Keys were placed by {one}. Some in the topic are where it puts them with"
+                if all(hashed % former == at for hashed, at in missed[partitioner]):
+                    return [partitioner], (
+                        f"Keys were placed by {partitioner}. Some in the topic are where it puts them with"
                         f" {format_count(former, 'partition')}, so older records of a key may be in another partition"
                     )
         return [], "No known partitioner fits the topic's keys, so each key went to the partition that has it already"
@@ -79,7 +81,9 @@ class KeyPlacer:
             return 0
         if self._declared is Partitioner.CUSTOM:
             return None
-        found = {self._hash(key, one) % self._count for one in self._fitting} or self._seen.get(key, set())
+        found = {self._hash(key, partitioner) % self._count for partitioner in self._fitting} or self._seen.get(
+            key, set()
+        )
         if len(found) > 1 and Partitioner.MURMUR2 in self._fitting:
             return self._hash(key, Partitioner.MURMUR2) % self._count
         return next(iter(found)) if len(found) == 1 else None
@@ -101,7 +105,7 @@ class KeyPlacer:
             )
         if self._count > 1 and self._reason:
             self.notes[self._reason] = None
-        if any(self._hash(key, one) % self._count != partition for one in self._fitting[1:]):
+        if any(self._hash(key, partitioner) % self._count != partition for partitioner in self._fitting[1:]):
             few = "The topic has too few keys to show its writers' partitioner, so Murmur2, Java's default, was assumed"
             self.notes[f"{few}. To be sure, set {_DECLARE}"] = None
         if self._seen.get(key, {partition}) != {partition}:

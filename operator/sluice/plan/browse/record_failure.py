@@ -43,20 +43,20 @@ def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure |
     if not any(name.startswith(FAILURE_PREFIXES) for name, _ in headers):
         return None
     # Clients append the headers of a further failure, but SmallRye puts them in front.
-    in_order = [one for one in headers[::-1] if one[0].startswith(_SMALL_RYE)]
-    in_order += [one for one in headers if not one[0].startswith(_SMALL_RYE)]
+    in_order = [header for header in headers[::-1] if header[0].startswith(_SMALL_RYE)]
+    in_order += [header for header in headers if not header[0].startswith(_SMALL_RYE)]
     present = [(name, value) for name, value in in_order if value]
     oldest, latest = dict(present[::-1]), dict(present)
     parts = (next((latest[name] for name in names if name in latest), None) for names in (_CLASSES, _MESSAGES))
     reason = b": ".join(filter(None, parts)).decode(errors="replace") or None
-    prefix = next((one for name, _ in present for one in _ORIGINS if name == f"{one}topic"), "")
+    prefix = next((origin for name, _ in present for origin in _ORIGINS if name == f"{origin}topic"), "")
     if prefix:
         topic, *numbers = (oldest.get(prefix + name, b"") for name in ("topic", "partition", "offset"))
     else:
         topic, *numbers = oldest.get(SOURCE_HEADER, b"").rsplit(b"/", 2)
     if not topic or len(numbers) != 2:
         return None
-    partition, offset = (_read_number(one, binary=prefix.startswith(_SPRING)) for one in numbers)
+    partition, offset = (_read_number(number, binary=prefix.startswith(_SPRING)) for number in numbers)
     return RecordFailure(topic.decode(errors="replace"), partition, offset, reason)
 
 

@@ -125,7 +125,7 @@ class RecordParser:
             "value": any(decode_plainly(record.value).form is DataForm.HEX for record in sample),
         }
         self._finders = {
-            name: VersionFinder(one) for name, one in (("key", schemas.key), ("value", schemas.value)) if one
+            name: VersionFinder(schema) for name, schema in (("key", schemas.key), ("value", schemas.value)) if schema
         }
         self.notes: dict[str, None] = {}
 
@@ -169,7 +169,7 @@ class RecordParser:
             self.notes[f"A {name} that begins with 0x was written as text. For bytes, {as_bytes}"] = None
 
     def _make_record(self, number: int, fields: dict[str, Any]) -> NewRecord:
-        headers = [(one["name"], _to_bytes(_read_part(one, "value"))) for one in fields.get("headers") or ()]
+        headers = [(header["name"], _to_bytes(_read_part(header, "value"))) for header in fields.get("headers") or ()]
         headers += self._flags.headers
         parts: list[bytes | None] = []
         for name, frame_header in (("key", KEY_HEADER), ("value", VALUE_HEADER)):
@@ -185,7 +185,7 @@ class RecordParser:
                 except MisfitError as error:
                     remedy = f"Write it as JSON that fits the Topic's {finder.current.text.format} schema"
                     raise ValueError(f"the {name} is refused: {error}. {remedy}") from None
-                headers = [one for one in headers if one[0] != frame_header or not finder.framed]
+                headers = [header for header in headers if header[0] != frame_header or not finder.framed]
             elif given is not None and name == "key" and self._framed_keys:
                 raise ValueError("the topic's keys have a schema that isn't known: give the key as 0x…, with --hex")
             parts.append(_to_bytes(given))
@@ -276,7 +276,7 @@ def _read_part(fields: dict[str, Any], name: str) -> bytes | str | None:
 
 def _read_types(fields: dict[str, Any], name: str) -> dict[str, str]:
     types = fields.get(f"{name}Types") or {}
-    if not isinstance(types, dict) or not all(isinstance(one, str) for one in types.values()):
+    if not isinstance(types, dict) or not all(isinstance(type_name, str) for type_name in types.values()):
         raise ValueError(f'{name}Types has to be an object such as {{"/payload": "bytes"}}')
     return types
 

@@ -89,8 +89,8 @@ def describe_wrong_unit(number: float, unit: str, per_second: int) -> str | None
     for name, size in _PER_SECOND.items():
         if size < per_second and _LIKELY_SECONDS[0] * size <= number < _LIKELY_SECONDS[1] * size:
             written, meant = (
-                format_rfc3339(FIRST_TIME + timedelta(microseconds=int(number) * 10**6 // one))
-                for one in (per_second, size)
+                format_rfc3339(FIRST_TIME + timedelta(microseconds=int(number) * 10**6 // rate))
+                for rate in (per_second, size)
             )
             return (
                 f"{number} looks like {name}, but as {unit} it is {written}; give the time that you mean as text,"

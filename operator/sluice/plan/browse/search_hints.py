@@ -47,7 +47,7 @@ def describe_sample(selection: SearchSelection, sample: Sequence[DecodedRecord])
         yield _describe_header(header, selection, sample, among)
     if selection.text or selection.where:
         values = (record.value for record in reversed(sample) if record.value.raw is not None)
-        value = min(values, key=lambda one: one.note is not None, default=None)  # one that fits the schema, if any
+        value = min(values, key=lambda part: part.note is not None, default=None)  # one that fits the schema, if any
         yield f"a value looks like {_cut(format_part(value))}" if value else f"there are only tombstones {among}"
         if looks_like_hex(selection.text or "") and not selection.hex:
             yield f"--text {selection.text} was compared as text: add --hex for these bytes"
@@ -88,7 +88,7 @@ def _suggest(subject: str, words: Sequence[str], parts: Sequence[DecodedPart]) -
                 return f". Did you mean {_cut(format_key(part))}?"
         if looks_like_hex(word):
             return ". 0x… was compared as text: add --hex for these bytes" if binary else ""
-        if binary and (meant := _guess_bytes(word, {len(one) for one in binary})):
+        if binary and (meant := _guess_bytes(word, {len(value) for value in binary})):
             return f". Did you mean {format_hex(meant)}?"
         if binary:
             return ". Give bytes as 0x…"

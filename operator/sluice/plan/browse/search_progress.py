@@ -111,7 +111,7 @@ class SearchProgress:
             "offsetsRead": self.read,
             "offsetsDeleted": self.deleted,
             "unjudged": self.unjudged,
-            "unjudgedCauses": {one.cause.value: one.records for one in self.problems},
+            "unjudgedCauses": {problem.cause.value: problem.records for problem in self.problems},
             "typeMismatches": self.mismatched,
             "firstTypeMismatch": self.first_mismatch,
             "ended": self.ended,
@@ -126,8 +126,11 @@ def parse_unevaluated(text: str | None, selection: SearchSelection) -> str | Non
         return None
     if not selection.where:
         raise ValueError("--unevaluated lists the records for which --where fails: set --where too")
-    causes = [ALL_CAUSES, *(one.value for one in ExpressionProblem if one is not ExpressionProblem.DIFFERENT_TYPES)]
-    if (cause := next((one for one in causes if one.lower() == text.lower()), None)) is None:
+    causes = [
+        ALL_CAUSES,
+        *(problem.value for problem in ExpressionProblem if problem is not ExpressionProblem.DIFFERENT_TYPES),
+    ]
+    if (cause := next((cause for cause in causes if cause.lower() == text.lower()), None)) is None:
         raise ValueError(f"--unevaluated {text} is no cause: set one of {', '.join(causes)}")
     return cause
 

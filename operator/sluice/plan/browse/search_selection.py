@@ -52,7 +52,7 @@ class SearchSelection:
         if any(map(self.is_bytes, self.keys)):
             conditions.append(f"keyHex in {json.dumps([self.encode(key).hex() for key in self.keys])}")
         if any(map(self.is_bytes, self.key_prefixes)):
-            begins = " || ".join(f'keyHex.startsWith("{self.encode(one).hex()}")' for one in self.key_prefixes)
+            begins = " || ".join(f'keyHex.startsWith("{self.encode(prefix).hex()}")' for prefix in self.key_prefixes)
             conditions.append(f"keyHex != null && ({begins})")
         for name, _, value in (header.partition("=") for header in self.headers):
             if self.is_bytes(value):
@@ -99,7 +99,12 @@ class SearchSelection:
                 raise ValueError(f"{flag} isn't UTF-8: a selection compares text")
             if (not value and flag != "--key") or (flag == "--header" and value.startswith("=")):
                 raise ValueError(f"{flag} {'has no name' if value else 'is empty'}: set it, or leave the flag out")
-        words = (*self.keys, *self.key_prefixes, *(one.partition("=")[2] for one in self.headers), self.text or "")
+        words = (
+            *self.keys,
+            *self.key_prefixes,
+            *(header.partition("=")[2] for header in self.headers),
+            self.text or "",
+        )
         if self.hex and not any(map(self.is_bytes, words)):
             raise ValueError("--hex is set, and no key, header's value or text begins with 0x: add that to the bytes")
         if self.where and self.cel != self.where:

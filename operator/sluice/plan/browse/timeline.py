@@ -177,7 +177,9 @@ def join_samples(samples: Sequence[RecordTimes], end: int, every: int) -> Partit
     """A curve through every so-manyth record of samples, with the unread offsets between them spread evenly."""
     dated = [(sample, records) for sample in samples if (records := _thin(sample, every))]
     points = [point for _, records in dated for point in records]
-    gaps = [(a[-1], b[0]) for (one, a), (other, b) in pairwise(dated) if one.end < other.start or not one.complete]
+    gaps = [
+        (a[-1], b[0]) for (sample, a), (other, b) in pairwise(dated) if sample.end < other.start or not sample.complete
+    ]
     usual = median_low(abs(t2 - t1) / (o2 - o1) for (o1, t1), (o2, t2) in gaps) if gaps else 0
     for (o1, t1), (o2, t2) in gaps:
         if 0 <= t2 - t1 <= _JUMP * usual * (o2 - o1):

@@ -55,16 +55,16 @@ def combine_users(
         for user in sorted(users, key=lambda user: (user.created, user.name))
         if user.name not in unusable and (not right.topics or user.cover("Describe", "Topic", needed).possible)
     ]
-    candidates = [one for one in candidates if one.names.possible]
+    candidates = [candidate for candidate in candidates if candidate.names.possible]
     chosen, relied_on, waiting = _give_places(_drop_all_but_widest(candidates), most)
-    chosen.sort(key=lambda one: (-one.topics.possible.bit_count(), -one.names.possible.bit_count()))
+    chosen.sort(key=lambda candidate: (-candidate.topics.possible.bit_count(), -candidate.names.possible.bit_count()))
     seen = 0
-    for one in chosen:
-        if one.user.cover("Describe", "Topic", needed).certain.bit_count() == len(needed):
-            seen |= one.names.certain
-    left_out = sum(not any(one.includes(other) for one in chosen) for other in waiting)
+    for member in chosen:
+        if member.user.cover("Describe", "Topic", needed).certain.bit_count() == len(needed):
+            seen |= member.names.certain
+    left_out = sum(not any(kept.includes(other) for kept in chosen) for other in waiting)
     return UserCombination(
-        tuple(one.user for one in chosen), tuple(relied_on), left_out, seen.bit_count() == len(names)
+        tuple(kept.user for kept in chosen), tuple(relied_on), left_out, seen.bit_count() == len(names)
     )
 
 
@@ -88,10 +88,10 @@ def assign_names(users: Sequence[UserAcls], right: KafkaRight, names: Collection
 def _drop_all_but_widest(candidates: list[_Candidate]) -> list[_Candidate]:
     """Only the User that sees all that the others see, if there is one. Then the others' Secrets needn't be read."""
     widest = candidates[:1]
-    for one in candidates:
-        if one.includes(widest[0]) and not widest[0].includes(one):
-            widest = [one]
-    return widest if all(widest[0].includes(one) for one in candidates) else candidates
+    for candidate in candidates:
+        if candidate.includes(widest[0]) and not widest[0].includes(candidate):
+            widest = [candidate]
+    return widest if all(widest[0].includes(other) for other in candidates) else candidates
 
 
 def _give_places(candidates: list[_Candidate], most: int) -> tuple[list[_Candidate], list[str], list[_Candidate]]:
@@ -101,9 +101,9 @@ def _give_places(candidates: list[_Candidate], most: int) -> tuple[list[_Candida
     queue, placed = deque(candidates), []
     while queue:
         new = queue.popleft()
-        if any(one.includes(new) for one in chosen):
+        if any(member.includes(new) for member in chosen):
             continue
-        kept = [one for one in chosen if not new.includes(one)]
+        kept = [member for member in chosen if not new.includes(member)]
         if len(kept) >= most:
             waiting.append(new)
             continue

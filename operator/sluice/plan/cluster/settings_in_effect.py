@@ -81,7 +81,7 @@ def find_min_isr(reported: ConfigValue | None, stored_default: ConfigValue | Non
     A broker that ignores the defaults reports its own value for topics that have none. Then the higher one counts.
     """
     candidates = [reported] if reported is not None and reported.overridden else [reported, stored_default]
-    return max((int(one.value) for one in candidates if one is not None and one.value), default=1)
+    return max((int(setting.value) for setting in candidates if setting is not None and setting.value), default=1)
 
 
 def ignored_settings_problem(settings: BrokerSettings) -> Problem | None:

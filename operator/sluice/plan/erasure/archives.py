@@ -36,12 +36,12 @@ _EXCEPTION: Final = (
 
 def list_hidden(status: ErasureStatus) -> list[ErasureInArchive]:
     """The archives that hide the key."""
-    return [one for one in status.archives if one.hidden_at is not None]
+    return [entry for entry in status.archives if entry.hidden_at is not None]
 
 
 def list_readable(status: ErasureStatus) -> list[ErasureInArchive]:
     """The archives that hide the key, and whose keys still open its records."""
-    return [one for one in list_hidden(status) if not one.destroyed]
+    return [entry for entry in list_hidden(status) if not entry.destroyed]
 
 
 def list_former_archives(facts: Iterable[Mapping[str, Any]], known: Collection[str | None]) -> list[Copy]:
@@ -61,22 +61,22 @@ def are_removed(numbers: Sequence[int], state: ArchiveErasures | None) -> bool:
 
 def describe_hiding(name: str, archives: Sequence[ErasureInArchive]) -> str:
     """The text that tells approvers what the erasure would do in archives."""
-    which = name_items("Archive", [one.name for one in archives])
+    which = name_items("Archive", [entry.name for entry in archives])
     return f"{which} would hide the key's records in every topic that was named {name}, and then destroy them"
 
 
-def describe_archive(one: ErasureInArchive) -> str:
+def describe_archive(entry: ErasureInArchive) -> str:
     """The certificate's sentence about an archive."""
-    hides = f"Archive {one.name} hides the key from every reader"
-    date = format_time(one.unreadable_from) if one.unreadable_from else None
-    if one.destroyed:
-        destroyed = f"Archive {one.name} has destroyed the keys of these records"
+    hides = f"Archive {entry.name} hides the key from every reader"
+    date = format_time(entry.unreadable_from) if entry.unreadable_from else None
+    if entry.destroyed:
+        destroyed = f"Archive {entry.name} has destroyed the keys of these records"
         return f"{destroyed}, so nobody can read them there since {date}. {_EXCEPTION}"
-    if one.amendments is None:
-        return f"Archive {one.name} isn't known to hide the key: erase it again"
+    if entry.amendments is None:
+        return f"Archive {entry.name} isn't known to hide the key: erase it again"
     if date is None:
-        return f"{hides}, but has no date from which its root key no longer opens these records: {one.note}"
-    note = f": {one.note}" if one.note else ""
+        return f"{hides}, but has no date from which its root key no longer opens these records: {entry.note}"
+    note = f": {entry.note}" if entry.note else ""
     return f"{hides}. From {date} on, not even its root key opens these records{note}. {_EXCEPTION}"
 
 
@@ -100,7 +100,7 @@ def await_archives(result: ErasureResult, status: ErasureStatus, now: datetime) 
     """A result that is ``Erased`` only if no archive's keys open the records, and until then ``Expiring``."""
     if result.phase is not ErasurePhase.ERASED and not is_awaiting_archives(result):
         return result
-    dates = [one.unreadable_from for one in list_readable(status)]
+    dates = [entry.unreadable_from for entry in list_readable(status)]
     phase = ErasurePhase.EXPIRING if dates else ErasurePhase.ERASED
     gone_by = max(filter(None, dates)) if dates and all(dates) else None
     if (phase, gone_by) == (result.phase, result.gone_by):

@@ -93,8 +93,10 @@ def split_schema_id(key: bytes) -> tuple[int, bytes]:
 
 def add_schema_ids(plan: ErasurePlan, known: Iterable[int] | None, readings: Sequence[KeySearch]) -> ErasurePlan:
     """The plan with these searches' header, and their schema ids beside the ``known``; no ids if that is None."""
-    ids = None if known is None else sorted({*known, *(number for one in readings for number in one.schema_ids)})
-    header = next((one.header.hex() for one in readings if one.header), plan.key_header)
+    ids = (
+        None if known is None else sorted({*known, *(number for reading in readings for number in reading.schema_ids)})
+    )
+    header = next((reading.header.hex() for reading in readings if reading.header), plan.key_header)
     return plan.model_copy(update={"schema_ids": ids, "key_header": header})
 
 

@@ -70,5 +70,5 @@ def _may_differ_from_0_3(spec: ReplayJobSpec, schemas: Sequence[Schemas]) -> boo
     with suppress(ValueError, RecursionError):
         parser = CelParser(spec.select.value.cel if spec.select and spec.select.value else "", VARIABLES)
         calls = {(part.name, len(part.parts)) for part in parser.tree.walk() if part.kind == "call"}
-        return bool(calls & _NEW_CALLS) or ("value" in parser.names and any(one.read_by for one in schemas))
+        return bool(calls & _NEW_CALLS) or ("value" in parser.names and any(source.read_by for source in schemas))
     return True

@@ -172,7 +172,7 @@ def measure_progress(
     rate = (records - before.records) / seconds if before and seconds > 0 else 0.0
     speed = (done - before.offsets) / seconds if before and seconds > 0 else 0.0
     left = plan.offsets - done
-    problems = total_problems((p.place, one) for p in plan.partitions for one in positions[p.place].counts.problems)
+    problems = total_problems((p.place, count) for p in plan.partitions for count in positions[p.place].counts.problems)
     return (
         ReplayProgress(
             offsets_done=done,

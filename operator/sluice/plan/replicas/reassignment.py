@@ -127,7 +127,9 @@ def placements_after_moves(state: ObservedReplicas) -> list[PlacedPartition]:
         for part in topic.partitions:
             name = TopicPartition(topic.name, part.id)
             move = moving.get(name)
-            replicas = tuple(one for one in part.replicas if one not in move.removing) if move else part.replicas
+            replicas = (
+                tuple(broker for broker in part.replicas if broker not in move.removing) if move else part.replicas
+            )
             free = part.leader is not None and topic.name not in foreign
             placements.append(PlacedPartition(name, replicas, move is not None, free))
     return placements

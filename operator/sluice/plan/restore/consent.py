@@ -54,7 +54,10 @@ def are_within(holes: Collection[ArchiveHole], named: Collection[ArchiveHole]) -
     for hole in named:
         ranges.setdefault((hole.topic_id, hole.partition), []).append(hole)
     return all(
-        any(one.first <= hole.first and hole.end <= one.end for one in ranges.get((hole.topic_id, hole.partition), ()))
+        any(
+            allowed.first <= hole.first and hole.end <= allowed.end
+            for allowed in ranges.get((hole.topic_id, hole.partition), ())
+        )
         for hole in holes
     )
 
@@ -129,7 +132,7 @@ def warn_of_known_damage(plan: RestorePlan, coverage: Mapping[str, TopicCoverage
 
 def warn_of_missing_records(plan: RestorePlan, positions: Positions) -> list[str]:
     """Warnings about the offsets that workers have passed over for damage, and about what any loss means."""
-    damaged = {place: one.counts for place, one in sorted(positions.items()) if one.counts.invalid}
+    damaged = {place: position.counts for place, position in sorted(positions.items()) if position.counts.invalid}
     warnings = []
     if damaged:
         offsets = format_count(sum(counts.invalid for counts in damaged.values()), "offset")
@@ -139,7 +142,9 @@ def warn_of_missing_records(plan: RestorePlan, positions: Positions) -> list[str
             f"the restore has left out {offsets} of {describe_partitions(list(damaged))} that needed the damaged"
             f" {name_items('object', names)}. The gaps begin at the former offsets {join_some(firsts)}"
         )
-    lacking = {place.topic for place, one in positions.items() if one.counts.invalid or one.counts.expired}
+    lacking = {
+        place.topic for place, position in positions.items() if position.counts.invalid or position.counts.expired
+    }
     if names := [topic.name for topic in plan.topics if topic.is_compacted and topic.name in lacking]:
         warnings.append(
             f"the compacted {name_items('topic', names, 'lack')} records, so keys may be missing, have an older value,"

@@ -315,7 +315,7 @@ def _add_sizes(
     is_compacted = topic.is_compacted and not is_held
     had_less_on_disk = topic.had_tiered_storage or (topic.was_compacted and not is_compacted)
     sizes, is_estimated = expect_sizes(at_point, archived, is_compacted=is_compacted, had_less_on_disk=had_less_on_disk)
-    archived_bytes = sum(one.size for one in archived.values())
+    archived_bytes = sum(stored.size for stored in archived.values())
     return replace(topic, sizes=sizes, is_size_estimated=is_estimated, archived_bytes=archived_bytes)
 
 

@@ -30,9 +30,11 @@ def find_other_ids(lifetimes: Iterable[TopicLifetime], timelines: Sequence[NewTi
     for topic in sorted(lifetimes):
         earlier, point = by_name.setdefault(topic.name, []), restored.get(topic.timeline)
         origin = topic.topic_id
-        if point is not None and all(one.timeline != topic.timeline for one in earlier):
-            sources = (one for one in reversed(earlier) if one.first_commit <= point <= one.last_commit)
-            origin = next((origins[one.topic_id] for one in sources), origin)
+        if point is not None and all(lifetime.timeline != topic.timeline for lifetime in earlier):
+            sources = (
+                lifetime for lifetime in reversed(earlier) if lifetime.first_commit <= point <= lifetime.last_commit
+            )
+            origin = next((origins[source.topic_id] for source in sources), origin)
         origins[topic.topic_id] = origin
         earlier.append(topic)
         ids.setdefault(origin, []).append(topic.topic_id)

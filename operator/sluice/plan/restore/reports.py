@@ -63,7 +63,7 @@ def _measure_share(plan: RestorePlan, positions: Positions) -> float:
     """
     done = whole = 0.0
     for topic in plan.topics:
-        ranges = [one for one in zip(topic.places, topic.starts, topic.ends, strict=True) if one[1] < one[2]]
+        ranges = [span for span in zip(topic.places, topic.starts, topic.ends, strict=True) if span[1] < span[2]]
         offsets = sum(end - start for _, start, end in ranges)
         for place, start, end in ranges:
             position, weight = positions[place], topic.archived_bytes / offsets or 1.0

@@ -120,7 +120,7 @@ def _explain_shortage(topics: Sequence[RestoredTopic], replicas: Mapping[str, in
 
 
 def _name_brokers(ids: Sequence[int], verb: str = "") -> str:
-    return name_items("broker", [str(one) for one in ids], verb)
+    return name_items("broker", [str(broker) for broker in ids], verb)
 
 
 def _advise(*, external: bool) -> str:

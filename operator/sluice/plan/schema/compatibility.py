@@ -295,7 +295,9 @@ def _refuse_reused_numbers(
     numbered = {version.number: version for version in (*older, *latest) if version.number is not None}
     for last in (version for version in dict.fromkeys(latest) if version.text != new):
         history = [last, *(numbered[n] for n in sorted(numbered, reverse=True) if n < (last.number or 0))]
-        earlier = [(name_version(one), schema) for one in history if (schema := _compile_protobuf(one.text))]
+        earlier = [
+            (name_version(version), schema) for version in history if (schema := _compile_protobuf(version.text))
+        ]
         if (own := _compile_protobuf(new)) and (reused := find_reused_numbers(own, earlier)):
             more = f"; and {len(reused) - _SHOWN} more" if len(reused) > _SHOWN else ""
             yield Problem(
@@ -351,10 +353,10 @@ def _list_differences(reader: SchemaText, writer: SchemaText) -> Sequence[Schema
 
 def _describe(differences: Sequence[SchemaDifference]) -> str:
     parts = [
-        (f"at {one.field}, " if one.field else "")
-        + one.reason
-        + (f" (example: {one.example[:_LONGEST_EXAMPLE]})" if one.example else "")
-        for one in differences[:_SHOWN]
+        (f"at {difference.field}, " if difference.field else "")
+        + difference.reason
+        + (f" (example: {difference.example[:_LONGEST_EXAMPLE]})" if difference.example else "")
+        for difference in differences[:_SHOWN]
     ]
     more = len(differences) - _SHOWN
     return "; ".join(parts) + (f"; and {more} more" if more > 0 else "")

@@ -49,7 +49,10 @@ def describe_manual_undo(resource: AnyResource) -> str | None:
         name, steps = spec.topic_name, _list_steps(status.settings)
         steps += ["remove its ACL Deny Write for User:*"] if status.denies_writes else []
     elif isinstance(spec, DeletedTopicSpec) and is_catching_up(resource):
-        name, steps = spec.topic_name, _list_steps(one for one in status.settings if one.name == RETENTION_MS)
+        name, steps = (
+            spec.topic_name,
+            _list_steps(setting for setting in status.settings if setting.name == RETENTION_MS),
+        )
     else:
         return None
     return f"To undo them in topic {name} with Kafka's own tools: {', '.join(steps)}" if steps else None
@@ -65,4 +68,7 @@ def _describe_wait(resource: AnyResource, consequence: str) -> str:
 
 
 def _list_steps(settings: Iterable[FormerSetting]) -> list[str]:
-    return [f"set {one.name}={one.value}" if one.overridden else f"remove {one.name}" for one in settings]
+    return [
+        f"set {setting.name}={setting.value}" if setting.overridden else f"remove {setting.name}"
+        for setting in settings
+    ]

@@ -136,7 +136,7 @@ def sum_up_pass(
         keys=counts.keys,
         one_key_in=counts.one_key_in,
         split_keys=counts.split_keys,
-        split_examples=[SplitKey(first=_place(one), second=_place(other)) for one, other in counts.split_examples],
+        split_examples=[SplitKey(first=_place(first), second=_place(other)) for first, other in counts.split_examples],
     )
 
 

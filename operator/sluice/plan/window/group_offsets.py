@@ -76,7 +76,11 @@ def recent_snapshots(window: DeletedTopic, saved: Mapping[str, Snapshot]) -> dic
     Releases up to 0.3.0 also saved Sluice's own groups, which are left out too.
     """
     since = format_time(window.spec.deleted_at - _SAME_ACCIDENT)
-    return {group: one for group, one in saved.items() if one.taken_at >= since and _is_of_applications(group)}
+    return {
+        group: snapshot
+        for group, snapshot in saved.items()
+        if snapshot.taken_at >= since and _is_of_applications(group)
+    }
 
 
 def _is_of_applications(group: str) -> bool:

@@ -34,8 +34,8 @@ async def read_partition_sizes(
             log.debug("the restore point lacks sizes of partitions: %s", error.message)
             return
         for topic in (topic for folder in response.results for topic in folder.topics):
-            for one in (one for one in topic.partitions if not one.is_future_key):
-                sizes[TopicPartition(topic.name, one.partition_index)] = one.partition_size
+            for replica in (partition for partition in topic.partitions if not partition.is_future_key):
+                sizes[TopicPartition(topic.name, replica.partition_index)] = replica.partition_size
 
     await run_concurrently(*map(ask, led))
     return sizes

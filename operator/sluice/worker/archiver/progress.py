@@ -176,8 +176,8 @@ class WriterProgress:
 
     def describe_repairs(self) -> dict[PartitionId, RepairProgress]:
         """The repairs that have begun. The next session may go on from there once all fetched runs are committed."""
-        begun = (one for one in self.partitions.values() if one.repairs)
-        return {one.place: RepairProgress(one.repair, tuple(one.repairs)) for one in begun}
+        begun = (partition for partition in self.partitions.values() if partition.repairs)
+        return {partition.place: RepairProgress(partition.repair, tuple(partition.repairs)) for partition in begun}
 
     def take_survey(self, topics: WriterTopics, survey: WriterSurvey, *, with_point: bool) -> None:
         """Take up new partitions, leave those of other topics, and note what Kafka has deleted."""
@@ -345,7 +345,9 @@ class WriterProgress:
             point = self._points.complete(pending.point, pending.groups, pending.stable_ends, pending.left_out)
             self.pending = None
         gaps, self._gaps = self._gaps, []
-        stuck = {place: one.problem for place, one in self.partitions.items() if one.problem} | self._problems
+        stuck = {
+            place: partition.problem for place, partition in self.partitions.items() if partition.problem
+        } | self._problems
         named = {place.topic_id for place in (*self.partitions, *stuck, *(gap.place for gap in gaps))}
         contents = replace(
             self._head,

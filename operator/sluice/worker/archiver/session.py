@@ -153,7 +153,11 @@ class WriterSession:
             if clock.is_overruled(topics.future_ms):  # the next session begins at the present time
                 self.end()
                 return
-            waited = {one: one.position.offset for one in progress.partitions.values() if one.is_behind}
+            waited = {
+                partition: partition.position.offset
+                for partition in progress.partitions.values()
+                if partition.is_behind
+            }
             with_point = is_regular and progress.pending is None and not clock.may_be_backdating()
             survey = await self._admin.survey(self._assignment, topics, clock.read_ms(), with_point=with_point)
             if with_point:
@@ -168,7 +172,9 @@ class WriterSession:
             self._commit_if_complete()
             if is_regular:
                 await self._copy_positions()
-                await self._explain_standstills([one for one, offset in waited.items() if one.stood_at == offset])
+                await self._explain_standstills(
+                    [partition for partition, offset in waited.items() if partition.stood_at == offset]
+                )
             await asyncio.sleep(self._pause)
             await _await_event(self._survey_due, due - time.monotonic())
 
@@ -176,9 +182,9 @@ class WriterSession:
         """Commit to the group just after a survey: it names topics by name, which must still mean the same topics."""
         partitions = self._progress.partitions
         offsets = {
-            one.name: min(position.offset, one.position.offset)
+            followed.name: min(position.offset, followed.position.offset)
             for place, position in self._chain.head.positions.items()
-            if (one := partitions.get(place)) is not None and one.readable
+            if (followed := partitions.get(place)) is not None and followed.readable
         }
         try:
             await self._admin.alter_group_offsets(self._assignment.group, offsets)
@@ -186,11 +192,11 @@ class WriterSession:
             log.warning("topics that wait for the archive keep their records longer: %s", error.message)
 
     async def _explain_standstills(self, partitions: Sequence[FollowedPartition]) -> None:
-        offsets = {one.name: one.position.offset for one in partitions if one.readable}
+        offsets = {partition.name: partition.position.offset for partition in partitions if partition.readable}
         reasons = await self._admin.explain_standstills(offsets)
-        for one in partitions:
-            if offsets.get(one.name) == one.position.offset:
-                one.problem = reasons[one.name]
+        for followed in partitions:
+            if offsets.get(followed.name) == followed.position.offset:
+                followed.problem = reasons[followed.name]
 
     def _commit_if_complete(self) -> None:
         if time.monotonic() >= self._patience_ends:
@@ -213,8 +219,8 @@ class WriterSession:
                         if not is_busy or turn % _BASE_TURN == 0:
                             is_busy |= await self._fetch(connection, address, base=True)
                 except (KafkaError, DoubtError, DeniedError) as error:
-                    for one in self._list_readable(address):
-                        self._suspend(one, f"{one.name} can't be read: {error}")
+                    for partition in self._list_readable(address):
+                        self._suspend(partition, f"{partition.name} can't be read: {error}")
                 self._commit_if_complete()
                 if not is_busy:
                     await _await_event(self._fetchers[address], self._pause)
@@ -227,14 +233,14 @@ class WriterSession:
         if day != self._keys[0]:
             self._keys = (day, choose_keys(self._progress.topics.keys, day))
         partitions = []
-        for one in self._progress.partitions.values():
-            if one.readable and one.seen is not None and one.seen.leader == address:
-                if one.place.topic_id in self._keys[1]:
-                    partitions.append(one)
+        for partition in self._progress.partitions.values():
+            if partition.readable and partition.seen is not None and partition.seen.leader == address:
+                if partition.place.topic_id in self._keys[1]:
+                    partitions.append(partition)
                 else:
-                    one.problem = (
-                        f"topic {one.name.topic} waits for its key of {day}. The operator makes keys: check that it"
-                        " runs, and that it can use the root key"
+                    partition.problem = (
+                        f"topic {partition.name.topic} waits for its key of {day}. The operator makes keys:"
+                        " check that it runs, and that it can use the root key"
                     )
         return partitions
 
@@ -248,85 +254,91 @@ class WriterSession:
         """Fetch once, and return whether more is waiting. Partitions that were served longest ago come first."""
         await self._packs.await_room()
         progress = self._progress
-        partitions = [one for one in self._list_readable(address) if not base or progress.may_copy_base(one)]
+        partitions = [
+            partition for partition in self._list_readable(address) if not base or progress.may_copy_base(partition)
+        ]
         if not partitions:
             return False
         key_ids, keys, survey = self._keys[1], progress.topics.keys, progress.surveys
-        behind = len(partitions) if base else sum(one.is_behind for one in partitions)
+        behind = len(partitions) if base else sum(partition.is_behind for partition in partitions)
         size = max(CHUNK_BYTES, min(_FETCH_BYTES, _ALL_FETCHES_BYTES // len(self._fetchers)))
         each = max(CHUNK_BYTES, size * _ROUND_FETCHES // max(_ROUND_FETCHES, behind))
         asked, topics = {}, []
         for topic_id, of_topic in groupby(sorted(partitions, key=attrgetter("served")), attrgetter("place.topic_id")):
             as_uuid, wanted = kafka_uuid(topic_id), []
-            for one in of_topic:
-                offset = one.find_next(base=base)
-                epoch = UNKNOWN if base else one.epochs.before(offset)
-                wanted.append(WantedPartition(one.place.partition, offset, each, epoch))
-                asked[as_uuid, one.place.partition] = one, offset, one.epochs
+            for followed in of_topic:
+                offset = followed.find_next(base=base)
+                epoch = UNKNOWN if base else followed.epochs.before(offset)
+                wanted.append(WantedPartition(followed.place.partition, offset, each, epoch))
+                asked[as_uuid, followed.place.partition] = followed, offset, followed.epochs
             topics.append((as_uuid, wanted))
         parts = await fetch_partitions(connection, topics, size, _WAIT_MS if behind else 0)
         self._fetches += 1
         has_more, taken = False, 0
         for part in parts:
-            one, offset, epochs = asked[part.topic_id, part.partition]
+            followed, offset, epochs = asked[part.topic_id, part.partition]
             taken += len(part.records)
             # A survey or a commit may have moved the partition while the request was under way.
-            if (one.find_next(base=base), one.epochs) != (offset, epochs) or not progress.is_following(one):
+            if (followed.find_next(base=base), followed.epochs) != (offset, epochs) or not progress.is_following(
+                followed
+            ):
                 continue
-            if base and not progress.may_copy_base(one):
+            if base and not progress.may_copy_base(followed):
                 continue
             if part.error or part.diverging is not None:
-                await self._take_refusal(connection, one, part, offset)
+                await self._take_refusal(connection, followed, part, offset)
                 continue
-            one.stable_end = part.last_stable_offset
+            followed.stable_end = part.last_stable_offset
             if not base:
-                one.checked = survey
+                followed.checked = survey
             if part.records:
-                key_id = key_ids[one.place.topic_id]
-                self._take_records(one, part, key_id, keys[key_id], base=base)
-                has_more |= one.find_next(base=base) > offset and (base or one.is_behind)
-            elif not base and one.stood_at != offset:
-                one.problem = ""
-                one.stood_at = offset if one.is_behind and taken < size // 2 else None
+                key_id = key_ids[followed.place.topic_id]
+                self._take_records(followed, part, key_id, keys[key_id], base=base)
+                has_more |= followed.find_next(base=base) > offset and (base or followed.is_behind)
+            elif not base and followed.stood_at != offset:
+                followed.problem = ""
+                followed.stood_at = offset if followed.is_behind and taken < size // 2 else None
         return has_more or taken >= CHUNK_BYTES // 2
 
     def _take_records(
-        self, one: FollowedPartition, part: FetchedPartition, key_id: KeyId, key: bytes, *, base: bool
+        self, followed: FollowedPartition, part: FetchedPartition, key_id: KeyId, key: bytes, *, base: bool
     ) -> None:
-        end, epochs = (one.base_end, None) if base else (None, one.epochs)
+        end, epochs = (followed.base_end, None) if base else (None, followed.epochs)
         try:
-            for run in split_runs(part.records, one.find_next(base=base), end, part.aborted, str(one.name), epochs):
-                self._progress.advance(one, run, part.high_watermark, self._chain.clock.read_ms(), base=base)
-                self._packs.add(one.place, run, key_id, key, base=base)
-                one.served = self._fetches
+            for run in split_runs(
+                part.records, followed.find_next(base=base), end, part.aborted, str(followed.name), epochs
+            ):
+                self._progress.advance(followed, run, part.high_watermark, self._chain.clock.read_ms(), base=base)
+                self._packs.add(followed.place, run, key_id, key, base=base)
+                followed.served = self._fetches
                 if not base:
-                    one.problem = ""
+                    followed.problem = ""
         except CorruptBatchError as error:
-            self._suspend(one, str(error))
+            self._suspend(followed, str(error))
 
     async def _take_refusal(
-        self, connection: Connection, one: FollowedPartition, part: FetchedPartition, offset: int
+        self, connection: Connection, followed: FollowedPartition, part: FetchedPartition, offset: int
     ) -> None:
-        epochs, start = one.epochs, one.seen.start if one.seen else 0
+        epochs, start = followed.epochs, followed.seen.start if followed.seen else 0
         if (there := part.diverging) is not None:
-            wanted = WantedBatches(one.place.topic_id, one.name, offset, 0, epochs)
+            wanted = WantedBatches(followed.place.topic_id, followed.name, offset, 0, epochs)
             is_compacted = await is_only_compacted(connection, wanted, there)
-            if (one.position.offset, one.epochs) != (offset, epochs):
+            if (followed.position.offset, followed.epochs) != (offset, epochs):
                 return
             if is_compacted:
                 epochs.adopt_earlier(offset, there)
             else:
                 lost = epochs.lost(offset, there)
-                self._progress.note_replacement(one, lost.first if lost.exact else min(lost.first, start))
+                self._progress.note_replacement(followed, lost.first if lost.exact else min(lost.first, start))
                 self._commit_due.set()
         elif part.error != OFFSET_OUT_OF_RANGE:
-            self._suspend(one, error_from_code(part.error, f"fetching {one.name}").message)
-        elif one.position.epoch == UNKNOWN and one.seen is not None and one.seen.end < offset:
-            self._progress.note_replacement(one, start)
+            self._suspend(followed, error_from_code(part.error, f"fetching {followed.name}").message)
+        elif followed.position.epoch == UNKNOWN and followed.seen is not None and followed.seen.end < offset:
+            self._progress.note_replacement(followed, start)
         else:
             self._suspend(
-                one,
-                f"the leader of {one.name} doesn't have offset {offset}. If this lasts, Kafka was set back to an"
+                followed,
+                f"the leader of {followed.name} doesn't have offset {offset}. If this lasts, Kafka was set back to an"
                 " earlier state: restore the cluster from the archive, or create the topic again",
             )
 

@@ -221,7 +221,7 @@ def _describe_at_point(
         topic.id,
         topic.name,
         min(len(partition.replicas) for partition in topic.partitions),  # a partition that is being moved has more
-        {key: one.value for key, one in config.items() if one.overridden and one.value is not None},
+        {key: setting.value for key, setting in config.items() if setting.overridden and setting.value is not None},
         [partition.start for partition in partitions],
         [partition.end for partition in partitions],
         [sizes[place] for place in places] if all(place in sizes for place in places) else (),

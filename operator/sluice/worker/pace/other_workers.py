@@ -57,11 +57,13 @@ class OtherWorkers:
                 by_coordinator[await self._cluster.coordinator(TRANSACTION, name)].append(name)
             for connection, names in by_coordinator.items():
                 response = await connection.call(DescribeTransactionsRequest(transactional_ids=names))
-                for one in response.transaction_states:
-                    if one.error_code != _ID_NOT_FOUND:
-                        raise_session_error(one.error_code, f"the transaction of {one.transactional_id}")
-                        if one.transaction_state in _OPEN_STATES:
-                            found.add((one.transactional_id, one.transaction_start_time_ms))
+                for transaction in response.transaction_states:
+                    if transaction.error_code != _ID_NOT_FOUND:
+                        raise_session_error(
+                            transaction.error_code, f"the transaction of {transaction.transactional_id}"
+                        )
+                        if transaction.transaction_state in _OPEN_STATES:
+                            found.add((transaction.transactional_id, transaction.transaction_start_time_ms))
         except (DeniedError, KafkaRefusedError) as error:  # no right to ask, or no broker that knows the question
             log.warning("consumers may get a burst if another worker dies, since Kafka doesn't tell of that: %s", error)
             self._ids = ()

@@ -30,7 +30,9 @@ class RestoreOptions:
 
     def allows_missing(self, name: str) -> bool:
         """Whether the user has consented to a restore without this object."""
-        return any(name.startswith(one) if one.endswith("/") else name == one for one in self.allowed_missing)
+        return any(
+            name.startswith(allowed) if allowed.endswith("/") else name == allowed for allowed in self.allowed_missing
+        )
 
     def to_json(self) -> str:
         """The contents of the file."""

@@ -79,11 +79,11 @@ class RestoreSource:
     def __init__(self, assignment: Assignment, reading: ArchiveReading, shard: int, archive: MountedArchive) -> None:
         self._archive_id, self._archive = reading.archive_id, archive
         self._partitions: dict[PartitionId, _RestoredPartition] = {}
-        for one, bookmarks in zip(assignment.slices, assignment.bookmarks, strict=True):
-            if one.shard == shard:
-                route, commit = assignment.routes[one.topic], reading.commits[one.topic]
-                self._partitions[PartitionId(route.source_id, one.partition)] = _RestoredPartition(
-                    TopicPartition(route.source, one.partition), commit, one.start, one.end, bookmarks
+        for part, bookmarks in zip(assignment.slices, assignment.bookmarks, strict=True):
+            if part.shard == shard:
+                route, commit = assignment.routes[part.topic], reading.commits[part.topic]
+                self._partitions[PartitionId(route.source_id, part.partition)] = _RestoredPartition(
+                    TopicPartition(route.source, part.partition), commit, part.start, part.end, bookmarks
                 )
         self._by_place = {partition.place: partition for partition in self._partitions.values()}
         self._filling: asyncio.Task[object] | None = None
@@ -186,7 +186,11 @@ class RestoreSource:
             }
             if left:
                 commit = max(partition.commit for partition in left.values())
-                ranges = {place: (one.offset, one.end) for place, one in left.items() if one.commit == commit}
+                ranges = {
+                    place: (partition.offset, partition.end)
+                    for place, partition in left.items()
+                    if partition.commit == commit
+                }
                 if plain := {place: span for place, span in ranges.items() if place.topic_id not in compacted}:
                     await self._copy(plain, commit, {})
                 else:
@@ -309,10 +313,14 @@ class RestoreSource:
     async def _retry_damaged(self) -> None:
         """Wait, and let those partitions go on whose objects are back. A consent begins another session instead."""
         await asyncio.sleep(_RETRY_DAMAGE_SECONDS)
-        stopped = {place: one for place, one in self._partitions.items() if one.damage is not None}
+        stopped = {place: partition for place, partition in self._partitions.items() if partition.damage is not None}
         still: set[tuple[PartitionId, str]] = set()
         for commit in {partition.commit for partition in stopped.values()}:
-            ranges = {place: (one.offset, one.offset + 1) for place, one in stopped.items() if one.commit == commit}
+            ranges = {
+                place: (partition.offset, partition.offset + 1)
+                for place, partition in stopped.items()
+                if partition.commit == commit
+            }
             await self._repository.catalog.refresh()  # the writer may have copied the records again
             walk = await self._repository.catalog.walk_for_restore(ranges, commit)
             async with aclosing(ChunkReader(self._repository, walk, lambda _: True).read()) as groups:

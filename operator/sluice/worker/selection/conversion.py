@@ -78,10 +78,14 @@ class RecordConverter:
     def __init__(self, source: Schema, target: Schema, mappings: tuple[VersionMapping, ...]) -> None:
         self._source, self._target = compile_versions(source), VersionFinder(target)
         self._ignores_headers = source.format == SchemaFormat.AVRO and not self._source.finder.reads_headers
-        self._of_values = {(one.from_id, one.from_guid): one for one in mappings if not one.key}
-        self._of_keys = {name: one for one in mappings if one.key for name in (one.from_id, one.from_guid)}
-        self._indexed_keys = any(one.text.format == SchemaFormat.PROTOBUF for one in source.key_versions[-1:])
-        self._expressions = {one.cel: compile_cel_value(one.cel) for one in mappings if one.cel is not None}
+        self._of_values = {(mapping.from_id, mapping.from_guid): mapping for mapping in mappings if not mapping.key}
+        self._of_keys = {
+            name: mapping for mapping in mappings if mapping.key for name in (mapping.from_id, mapping.from_guid)
+        }
+        self._indexed_keys = any(version.text.format == SchemaFormat.PROTOBUF for version in source.key_versions[-1:])
+        self._expressions = {
+            mapping.cel: compile_cel_value(mapping.cel) for mapping in mappings if mapping.cel is not None
+        }
         self._make_converter = cache(self._find_converter)
 
     def convert(self, columns: RecordColumns, among: Mask, partition: int) -> tuple[RecordColumns, Findings]:

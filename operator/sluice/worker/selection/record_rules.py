@@ -181,7 +181,7 @@ class RecordRules:
                 "expression": None if expression is None else ExpressionRule.read(expression),
                 "read_by": _schema(value.get("read_by")),
                 "read_there": _schema(value.get("read_there")),
-                "mappings": tuple(VersionMapping(**one) for one in value.get("mappings", ())),
+                "mappings": tuple(VersionMapping(**mapping) for mapping in value.get("mappings", ())),
                 "id_field": tuple(value.get("id_field", ())),
                 "rename": tuple((old, new) for old, new in value["rename"]),
             }

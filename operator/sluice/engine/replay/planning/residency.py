@@ -55,7 +55,7 @@ def read_topic_regions(
     then nothing would restrict the records that were copied there.
     """
     regions: dict[str, list[TopicRegions]] = {name: [] for name in names}
-    for policy in find_policies(context, cluster, names, lambda one: one.residency, everywhere=everywhere):
+    for policy in find_policies(context, cluster, names, lambda policy: policy.residency, everywhere=everywhere):
         if policy.is_managing or not of_target:
             field = "spec.residency" if policy.by.kind == "Topic" else "spec.former.spec.residency"
             regions[policy.topic].append(TopicRegions(policy.topic, policy.residency, str(policy.by), field))

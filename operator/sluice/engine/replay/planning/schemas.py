@@ -79,7 +79,9 @@ async def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> S
     found: dict[tuple[bool, SchemaText], int | None] = {}
     for key, versions in ((False, read_by.versions or (read_by.current,)), (True, read_by.key_versions)):
         # Registries rewrite texts, so one that looks different may be the same.
-        missing = {one.from_id for one in mappings if one.key == key and one.by == VersionConversion.INVALID}
+        missing = {
+            mapping.from_id for mapping in mappings if mapping.key == key and mapping.by == VersionConversion.INVALID
+        }
         if texts := [version.text for version in versions if version.id in missing and target.registry is not None]:
             same = await context.schemas.find_versions(topic.body, topic.cluster, texts, of_keys=key)
             found |= {(key, text): new.id for text, new in zip(texts, same, strict=True) if new is not None}

@@ -55,7 +55,9 @@ def track_upgraded_nodes(
 def _find_records(members: Sequence[UpgradeNode], known: Iterable[UpgradedNode]) -> dict[int, UpgradedNode]:
     """The record of each upgraded node, by its id. A node that was upgraded again gets a new one."""
     before = {(node.id, node.since): node for node in known}
-    upgrades = [(one.node.id, format_time(one.since)) for one in members if one.since and not one.rolling_back]
+    upgrades = [
+        (member.node.id, format_time(member.since)) for member in members if member.since and not member.rolling_back
+    ]
     return {id_: before.get((id_, since)) or UpgradedNode(id=id_, since=since) for id_, since in upgrades}
 
 

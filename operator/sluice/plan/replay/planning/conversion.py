@@ -64,8 +64,13 @@ def map_versions(
 def _translate(
     versions: Sequence[SchemaVersion], others: Sequence[SchemaVersion], found: FoundIds, *, key: bool
 ) -> list[VersionMapping]:
-    by_text, by_id = {hash_text(one.text): one for one in others}, {one.id: one for one in others}
-    own = {(one.id, hash_text(one.text)): one for one in others}  # of equal texts, the same id comes first
+    by_text, by_id = (
+        {hash_text(version.text): version for version in others},
+        {version.id: version for version in others},
+    )
+    own = {
+        (version.id, hash_text(version.text)): version for version in others
+    }  # of equal texts, the same id comes first
     mappings = []
     for place, version in enumerate(versions):
         text = hash_text(version.text)
@@ -100,31 +105,31 @@ def find_migrated_versions(migration: Migration, versions: Sequence[SchemaVersio
 def list_schema_map(schemas: Schemas, topic_count: int = 1) -> list[SchemaMapping] | None:
     """The mappings as a plan of so many topics shows them, with their effects. Their expressions are in the spec."""
     lists = limit_lists(_list_changes(schemas), MOST_LISTED_BYTES // topic_count)
-    rows = ({name: value for name, value in asdict(one).items() if name != "cel"} for one in schemas.mappings)
+    rows = ({name: value for name, value in asdict(mapping).items() if name != "cel"} for mapping in schemas.mappings)
     return [SchemaMapping.model_validate(row | own) for row, own in zip(rows, lists, strict=True)] or None
 
 
 def _list_changes(schemas: Schemas) -> list[MigrationChanges]:
     """The effects of each mapping on values."""
     source, target = schemas.read_by, schemas.read_there
-    texts = {(one.id, one.guid): one.text for one in VersionFinder(source).versions} if source else {}
+    texts = {(version.id, version.guid): version.text for version in VersionFinder(source).versions} if source else {}
     return [
-        find_changes(target.text, texts[one.from_id, one.from_guid], one.cel)
-        if target and one.by in (VersionConversion.RULES, VersionConversion.EXPRESSION)
+        find_changes(target.text, texts[mapping.from_id, mapping.from_guid], mapping.cel)
+        if target and mapping.by in (VersionConversion.RULES, VersionConversion.EXPRESSION)
         else MigrationChanges()
-        for one in schemas.mappings
+        for mapping in schemas.mappings
     ]
 
 
 def restore_mappings(shown: Sequence[SchemaMapping], present: Sequence[VersionMapping]) -> tuple[VersionMapping, ...]:
     """The mappings that a plan shows, with their expressions from the ``present`` ones of the same spec."""
-    cels = {(one.key, one.from_id, one.from_guid): one.cel for one in present}
+    cels = {(mapping.key, mapping.from_id, mapping.from_guid): mapping.cel for mapping in present}
     return tuple(
         VersionMapping(
-            **one.model_dump(mode="json", by_alias=False, exclude=set(LISTS)),
-            cel=cels.get((one.key, one.from_id, one.from_guid)),
+            **mapping.model_dump(mode="json", by_alias=False, exclude=set(LISTS)),
+            cel=cels.get((mapping.key, mapping.from_id, mapping.from_guid)),
         )
-        for one in shown
+        for mapping in shown
     )
 
 
@@ -272,7 +277,7 @@ def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
         differences = compile_schema(reader).compare(compile_schema(writer))
     except ValueError as error:
         return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is invalid: {error}")
-    return min(differences, key=lambda one: list(ChangeVerdict).index(one.verdict), default=None)
+    return min(differences, key=lambda difference: list(ChangeVerdict).index(difference.verdict), default=None)
 
 
 def warn_of_unconverted_values(spec: ReplayJobSpec, source: SchemaText, target: SchemaText) -> list[str]:

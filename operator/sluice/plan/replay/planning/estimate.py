@@ -84,10 +84,10 @@ def estimate_replay(
         return round(offsets * sum(batch.met * of(batch) / batch.offsets for batch in batches) / met) if met else 0
 
     def expected_of(cause: ExpressionProblem) -> int:
-        return max(1, expected(lambda batch: sum(one.records for _, one in batch.problems if one.cause is cause)))
+        return max(1, expected(lambda batch: sum(count.records for _, count in batch.problems if count.cause is cause)))
 
     sampled = total_problems(problem for batch in batches for problem in batch.problems)
-    problems = [one.model_copy(update={"records": expected_of(one.cause)}) for one in sampled]
+    problems = [count.model_copy(update={"records": expected_of(count.cause)}) for count in sampled]
     records = expected(lambda batch: batch.taken)
     size = expected(lambda batch: batch.bytes * batch.taken / max(1, batch.records))
     source_records = expected(lambda batch: batch.records)

@@ -90,8 +90,9 @@ def _list_sources(spec: ReplayJobSpec, schemas: Mapping[str, Schema], unlisted: 
         return own
     origins = [(topic.origin, schemas.get(topic.origin)) for topic in spec.redrive.topics]
     names_writer = all(
-        (one and not is_plain_json(one) and (one.versions or one.format == SchemaFormat.PROTOBUF)) or topic in unlisted
-        for topic, one in origins
+        (schema and not is_plain_json(schema) and (schema.versions or schema.format == SchemaFormat.PROTOBUF))
+        or topic in unlisted
+        for topic, schema in origins
     )
     if names_writer or origin_topics(spec):
         return origins if schema is None and spec.sources else [*own, *origins]
@@ -110,10 +111,14 @@ def _check_each(
     if spec.skip_present is not None and spec.skip_present.field is not None:
         for_ids = ValueSchemas.of_current([schema for _, schema in sources], is_for_ids=True)
         yield "spec.skipPresent.field", check_id_field(spec.skip_present.field, for_ids)
-    versions = [VersionFinder(one).versions if one and topic not in unlisted else () for topic, one in sources]
+    versions = [VersionFinder(schema).versions if schema and topic not in unlisted else () for topic, schema in sources]
     for number, migration in enumerate((spec.target_ and spec.target_.migrations) or ()):
         # The plan refuses a migration of a version that doesn't exist.
-        seen = [next((one.text for one in find_migrated_versions(migration, some)), None) for some in versions]
-        seen += [one.text for _, schema in sources if schema and is_plain_json(schema) for one in schema.versions]
-        own = ValueSchemas(seen, [one.text for some in versions for one in some], is_unvalidated=current.is_unvalidated)
+        seen = [next((version.text for version in find_migrated_versions(migration, some)), None) for some in versions]
+        seen += [
+            version.text for _, schema in sources if schema and is_plain_json(schema) for version in schema.versions
+        ]
+        own = ValueSchemas(
+            seen, [version.text for some in versions for version in some], is_unvalidated=current.is_unvalidated
+        )
         yield f"spec.target.migrations[{number}].cel", check_migration(migration.cel, own)

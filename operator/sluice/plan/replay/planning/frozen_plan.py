@@ -224,7 +224,7 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
     topic_schemas = [{name: getattr(topic, name) for name in _SCHEMAS} for topic in now]
     topics = [topic.model_copy(update=schemas) for topic, schemas in zip(before, topic_schemas, strict=True)]
     lists = {"schema_map": {"__all__": set(LISTS)}}  # which the plans of earlier releases lack
-    if [one.model_dump(exclude=lists) for one in topics] == [one.model_dump(exclude=lists) for one in before]:
+    if [topic.model_dump(exclude=lists) for topic in topics] == [topic.model_dump(exclude=lists) for topic in before]:
         return plan
     warning = f"the schemas of topics have changed since plan {plan.hash} was made: this plan uses the new ones"
     changed = topic_schemas[0] if plan.topics is None else {"topics": topics}

@@ -41,7 +41,7 @@ def _refuse(reason: str) -> MigrationChanges:
 
 def sort_differences(differences: Sequence[SchemaDifference]) -> list[SchemaDifference]:
     """Each difference once, the gravest first."""
-    return sorted(dict.fromkeys(differences), key=lambda one: list(ChangeVerdict).index(one.verdict))
+    return sorted(dict.fromkeys(differences), key=lambda difference: list(ChangeVerdict).index(difference.verdict))
 
 
 def describe_difference(found: SchemaDifference) -> str:
@@ -53,12 +53,12 @@ def limit_lists(versions: Sequence[MigrationChanges], most_bytes: int) -> list[d
     """The `LISTS` of each version. If they don't all fit, the longest are cut, and dropped fields go last."""
     entries = [
         [
-            *(("dropped_fields", name) for name in dict.fromkeys(one.dropped)),
-            *(("defaulted_fields", name) for name in dict.fromkeys(one.defaulted)),
-            *(("notes", describe_difference(found)) for found in sort_differences(one.differences)),
-            *(("notes", text) for text in dict.fromkeys(one.converted)),
+            *(("dropped_fields", name) for name in dict.fromkeys(changes.dropped)),
+            *(("defaulted_fields", name) for name in dict.fromkeys(changes.defaulted)),
+            *(("notes", describe_difference(found)) for found in sort_differences(changes.differences)),
+            *(("notes", text) for text in dict.fromkeys(changes.converted)),
         ]
-        for one in versions
+        for changes in versions
     ]
     sizes = [[len(text.encode()) + _ENTRY_BYTES for _, text in some] for some in entries]
     lists: list[dict[str, Any]] = [{} for _ in versions]

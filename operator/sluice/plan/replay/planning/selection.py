@@ -184,7 +184,9 @@ def explain_large_schemas(planned: Sequence[tuple[ReplayJobSpec, Schemas]]) -> s
     topic_schemas += [(part.target.topic, schemas.validate_with) for part, schemas in planned if schemas.validate_with]
     topic_schemas += [each for _, schemas in planned for each in schemas.by_target]
     packed = sum(len(schema.as_json().get("packed", "")) for _, schema in topic_schemas)
-    mapped = sum(_MAPPING_BYTES + len(json.dumps(one.cel)) for _, schemas in planned for one in schemas.mappings)
+    mapped = sum(
+        _MAPPING_BYTES + len(json.dumps(mapping.cel)) for _, schemas in planned for mapping in schemas.mappings
+    )
     size = packed + mapped + sum(len(json.dumps(schema.definition)) for _, schema in topic_schemas)
     if (len(topic_schemas) < 2 and not packed) or size <= _MOST_SCHEMAS:
         return None

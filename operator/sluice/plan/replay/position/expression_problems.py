@@ -72,7 +72,7 @@ def describe_causes(counts: Iterable[CountedCause]) -> str:
 
 def serialize_problems(counts: Iterable[ProblemCount]) -> str:
     """Serialize counts as JSON in ASCII, without ``;`` and ``|``, which separate the parts of offset metadata."""
-    rows = (f'["{one.cause}",{one.records},{one.offset},{_serialize_reason(one.reason)}]' for one in counts)
+    rows = (f'["{count.cause}",{count.records},{count.offset},{_serialize_reason(count.reason)}]' for count in counts)
     return f"[{','.join(rows)}]"
 
 
