@@ -13,10 +13,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 
-def make_loopback_tls(folder: Path) -> tuple[ssl.SSLContext, str]:
+def make_loopback_tls(folder: Path, common_name: str = "loopback") -> tuple[ssl.SSLContext, str]:
     """A server's context, and the self-signed certificate that its clients have to trust."""
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
-    name = x509.Name.from_rfc4514_string("CN=loopback")
+    name = x509.Name.from_rfc4514_string(f"CN={common_name}")
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(days=1), now + timedelta(days=1))
     builder = builder.add_extension(x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))]), False)
     certificate = builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM)

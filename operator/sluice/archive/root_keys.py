@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
-import os
 import re
 import secrets
 from collections.abc import Mapping
@@ -19,10 +18,12 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from sluice.archive.errors import ArchiveKeyError, KeyManagerUnreachableError
 from sluice.archive.store import build_tls_context
 from sluice.plan.archive.bucket_urls import parse_endpoint
-from sluice.proxies import proxy_for
 
 MAKE_KEY = "openssl rand -base64 32"
 TRANSIT = "transit"
+_VAULT_SECONDS = 20.0
+_MOST_VAULT_BYTES = 4 * 1024 * 1024
+"""The largest response describes a key, with about 20 bytes for each of its versions."""
 
 
 class WrappedKey(NamedTuple):
@@ -251,31 +252,41 @@ class VaultRootKey:
         )
 
     async def _send(self, path: str, body: object) -> tuple[int, dict[str, Any]]:
-        import aiohttp  # late: workers with a key in a Secret do without it
+        # Imported late, because a writer whose root key is in a Secret would otherwise carry aiohttp for nothing.
+        from sluice.http_requests import (
+            HttpFailure,
+            HttpRequestError,
+            ResponseTooLargeError,
+            open_session,
+            send_request,
+        )
 
-        headers = {"X-Vault-Token": self._token, "X-Vault-Namespace": self._address.namespace}
+        method, url = "GET" if body is None else "POST", f"{self._url}/v1/{path}"
+        headers = {"X-Vault-Token": self._token}
+        if self._address.namespace:
+            headers["X-Vault-Namespace"] = self._address.namespace
         try:
-            async with (
-                aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=20)) as session,
-                session.request(
-                    "GET" if body is None else "POST",
-                    f"{self._url}/v1/{path}",
-                    json=body,
-                    headers={name: value for name, value in headers.items() if value},
-                    ssl=self._tls,
-                    proxy=proxy_for(self._url, os.environ),
-                    allow_redirects=False,  # The token would follow to any host.
-                ) as response,
-            ):
-                status, data = response.status, await response.read()
-        except aiohttp.ClientSSLError:
-            raise ArchiveKeyError(
-                f"TLS with {self._title} failed. Check the address, and set the server's CA"
-            ) from None
-        except (aiohttp.ClientError, TimeoutError):
+            async with open_session(_VAULT_SECONDS) as session:
+                status, _, data = await send_request(
+                    session, method, url, limit=_MOST_VAULT_BYTES, tls=self._tls, headers=headers, json=body
+                )
+        except HttpRequestError as error:
+            if error.failure in (HttpFailure.CERTIFICATE, HttpFailure.TLS):
+                raise ArchiveKeyError(
+                    f"TLS with {self._title} failed. Check the address, and set the server's CA"
+                ) from None
+            if error.failure is HttpFailure.PROXY:
+                raise KeyManagerUnreachableError(f"{self._title} can't be reached: {error}") from None
             raise KeyManagerUnreachableError(
                 f"{self._title} doesn't answer. Check the address and the network"
             ) from None
+        except ResponseTooLargeError as error:
+            if error.status == 200:
+                raise ArchiveKeyError(
+                    f"{self._title} returned more than {error.limit} for {path}. Check that the address is that of "
+                    "Vault or OpenBao"
+                ) from None
+            status, data = error.status, b""  # a large error page, for which the status is the better explanation
         if status >= 500 or status in (307, 412, 429):
             raise KeyManagerUnreachableError(
                 f"{self._title} is sealed, on standby or failing (HTTP {status}). Unseal it, or name the active server"

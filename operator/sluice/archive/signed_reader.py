@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import ssl
 
 import aiohttp
@@ -10,7 +9,14 @@ from yarl import URL
 
 from sluice.archive.errors import BucketRefusedError, BucketUnreachableError, DamagedArchiveError
 from sluice.archive.store import build_tls_context
-from sluice.proxies import proxy_for
+from sluice.http_requests import (
+    HttpFailure,
+    HttpRequestError,
+    ResponseTooLargeError,
+    open_response,
+    read_body,
+    read_part,
+)
 
 
 class HttpSignedReader:
@@ -27,26 +33,20 @@ class HttpSignedReader:
         """Exactly ``size`` bytes of the object."""
         if size == 0:
             return b""
-        if self._session is None:
-            timeout = aiohttp.ClientTimeout(sock_connect=10, sock_read=30)
-            self._session = aiohttp.ClientSession(timeout=timeout, auto_decompress=False, read_bufsize=1 << 20)
         name = url.partition("?")[0]
-        headers = {"Range": f"bytes={at}-{at + size - 1}"}
         try:
-            async with self._session.get(
-                URL(url, encoded=True),
-                headers=headers,
-                ssl=self._tls,
-                proxy=proxy_for(url, os.environ),
-                allow_redirects=False,
-            ) as response:
-                status, data = response.status, await response.read()
-        except aiohttp.ClientSSLError:
-            raise BucketRefusedError(f"TLS for {name} failed. Check the endpoint, and set the store's CA") from None
-        except (aiohttp.ClientError, TimeoutError):
+            status, data = await self._request_range(url, at, size)
+        except HttpRequestError as error:
+            if error.failure in (HttpFailure.CERTIFICATE, HttpFailure.TLS):
+                raise BucketRefusedError(f"TLS for {name} failed. Check the endpoint, and set the store's CA") from None
+            if error.failure is HttpFailure.PROXY:
+                raise BucketUnreachableError(f"{name} can't be reached: {error}") from None
             raise BucketUnreachableError(f"{name} doesn't answer. Check the store and the network") from None
-        if status == 200:  # the whole object
-            data = data[at : at + size]
+        except ResponseTooLargeError:
+            raise BucketRefusedError(
+                f"the store returned more of {name} than the range that Sluice requested. Check that the store, and "
+                "any proxy in front of it, handles range requests correctly"
+            ) from None
         if status in (200, 206) and len(data) == size:
             return data
         if status in (200, 206, 404, 416):
@@ -57,6 +57,22 @@ class HttpSignedReader:
             f"the signed URL of {name} has expired or is refused (HTTP {status}). "
             "Check that the operator runs, and that its credentials may read the bucket"
         )
+
+    async def _request_range(self, url: str, at: int, size: int) -> tuple[int, bytes]:
+        """The status of the response, and at most ``size`` bytes. An error's body is of no use, so it isn't read."""
+        if self._session is None:
+            # One session for all ranges, so that they reuse connections. There is no total timeout, because a large
+            # range may take long on a slow network. Packs are encrypted, so there is nothing to decompress.
+            timeout = aiohttp.ClientTimeout(sock_connect=10, sock_read=30)
+            self._session = aiohttp.ClientSession(timeout=timeout, auto_decompress=False, read_bufsize=1 << 20)
+        signed = URL(url, encoded=True)  # Encoding it again could change the text that was signed.
+        headers = {"Range": f"bytes={at}-{at + size - 1}"}
+        async with open_response(self._session, "GET", signed, tls=self._tls, headers=headers) as response:
+            if response.status == 206:
+                return response.status, await read_body(response, size)
+            if response.status == 200:  # HTTP allows a server to ignore the range, and to send the whole object.
+                return response.status, await read_part(response, at, size)
+            return response.status, b""
 
     async def close(self) -> None:
         """Close the connections."""

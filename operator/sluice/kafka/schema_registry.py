@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import re
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -19,19 +18,18 @@ from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import quote
 
-import aiohttp
 from yarl import URL
 
 from sluice.api.schema import MAX_IMPORTS, MAX_VERSIONS
+from sluice.http_requests import MIB, HttpFailure, HttpRequestError, ResponseTooLargeError, open_session, send_request
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.schema.subjects import list_direct_imports
-from sluice.proxies import describe_proxy_error, proxy_for
 from sluice.schema.source_texts import remove_json_comments
 from sluice.schema.texts import SchemaText, SchemaVersion
 
 REQUEST_SECONDS: Final = 5.0
-_MOST_BYTES: Final = 1024 * 1024
+_MOST_BYTES: Final = MIB
 _MOST_CHARACTERS: Final = 10_000_000
 """Of all versions of a subject, with their references."""
 _MOST_QUOTED: Final = 600
@@ -108,31 +106,26 @@ def _parse_retry_after(headers: Mapping[str, str]) -> float | None:
 async def connect_by_http(access: RegistryAccess) -> AsyncIterator[Send]:
     """Open connections to a registry. Redirects aren't followed: requests and credentials are for this URL alone."""
     tls = await asyncio.to_thread(_make_tls, access) if access.url.startswith("https:") else True
-    proxy = proxy_for(access.url, os.environ)
     headers = {"Accept": _MEDIA_TYPE, "Content-Type": _MEDIA_TYPE}
     headers |= {"Authorization": access.authorization} if access.authorization else {}
 
     async def send(method: str, path: str, body: Any) -> tuple[int, Any]:
-        data, answer = None if body is None else json.dumps(body), bytearray()
+        data = None if body is None else json.dumps(body)
         try:
             url = URL(access.url.rstrip("/") + path, encoded=True)
-            async with session.request(
-                method, url, data=data, headers=headers, ssl=tls, proxy=proxy, allow_redirects=False
-            ) as response:
-                async for piece in response.content.iter_any():
-                    answer += piece
-                    if len(answer) > _MOST_BYTES:
-                        raise RegistryRefusedError(f"answers {method} {path} with more than 1 MiB")
-        except TimeoutError:
-            raise RegistryDownError(f"doesn't answer within {REQUEST_SECONDS:g} s") from None
-        except aiohttp.ClientConnectorCertificateError as error:
-            why = f"{error.certificate_error}. Put its CA into ca.crt of the Secret"
-            raise RegistryDownError(f"has a certificate that isn't trusted: {why}") from None
-        except (aiohttp.ClientError, OSError, ValueError) as error:
-            cause = error.os_error if isinstance(error, aiohttp.ClientConnectorError) else type(error).__name__
-            raise RegistryDownError(f"can't be reached: {describe_proxy_error(error, proxy) or cause}") from None
+        except ValueError:  # such as a port above 65535
+            raise RegistryDownError(
+                "can't be reached, because its URL is invalid: correct schemaRegistry.url"
+            ) from None
+        try:
+            response = await send_request(session, method, url, limit=_MOST_BYTES, tls=tls, headers=headers, data=data)
+        except HttpRequestError as error:
+            raise RegistryDownError(_describe_failure(error)) from None
+        except ResponseTooLargeError as error:
+            raise RegistryRefusedError(f"answers {method} {path} with more than {error.limit}") from None
         if response.status == 429:
             raise RegistryBusyError(_parse_retry_after(response.headers))
+        answer = response.body
         if access.authorization and response.status >= 400:
             answer = answer.replace(access.authorization.partition(" ")[2].encode(), b"(redacted)")
         try:
@@ -140,8 +133,16 @@ async def connect_by_http(access: RegistryAccess) -> AsyncIterator[Send]:
         except (ValueError, RecursionError):
             return response.status, None
 
-    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=REQUEST_SECONDS)) as session:
+    async with open_session(REQUEST_SECONDS) as session:
         yield send
+
+
+def _describe_failure(error: HttpRequestError) -> str:
+    if error.failure is HttpFailure.TIMEOUT:
+        return f"doesn't answer within {REQUEST_SECONDS:g} s"
+    if error.failure is HttpFailure.CERTIFICATE:
+        return f"has a certificate that isn't trusted: {error}. Put its CA into ca.crt of the Secret"
+    return f"can't be reached: {error}"
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from typing import Any, Final, Protocol
 
 import aiohttp
 
+from sluice.http_requests import MIB, HttpFailure, HttpRequestError, ResponseTooLargeError, send_request
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.names import SUPERVISOR_PORT
 from sluice.plan.replicas.stray_folders import StrayFolder
@@ -18,7 +19,7 @@ from sluice.plan.replicas.stray_folders import StrayFolder
 _CONNECT_SECONDS: Final = 3.0
 _SECONDS: Final = 20.0
 """The supervisor begins deletions for five seconds, and the last one may be of a large folder."""
-_MAX_BYTES: Final = 16 * 2**20
+_MAX_BYTES: Final = 16 * MIB
 """Enough for some 80,000 folders."""
 _QUOTED: Final = 400
 """Characters of an error that are passed on."""
@@ -77,19 +78,16 @@ class SupervisorClient:
     ) -> list[Any]:
         method, url = "GET" if names is None else "POST", f"https://{self.address(host)}/{path}"
         timeout = aiohttp.ClientTimeout(total=_SECONDS, connect=_CONNECT_SECONDS)
-        body = bytearray()
         try:
-            async with (
-                aiohttp.ClientSession(timeout=timeout) as session,
-                session.request(method, url, json=names, ssl=settings.ssl_context(), allow_redirects=False) as response,
-            ):
-                async for piece in response.content.iter_any():
-                    body += piece
-                    if len(body) > _MAX_BYTES:
-                        raise SupervisorError(f"its answer has more than {_MAX_BYTES // 2**20} MiB")
-        except (aiohttp.ClientError, OSError) as error:
+            async with aiohttp.ClientSession(timeout=timeout) as session:
+                status, _, body = await send_request(
+                    session, method, url, limit=_MAX_BYTES, environment={}, tls=settings.ssl_context(), json=names
+                )
+        except HttpRequestError as error:
             raise _explain(error) from error
-        if response.status != 200:
+        except ResponseTooLargeError as error:
+            raise SupervisorError(f"its answer has more than {error.limit}") from error
+        if status != 200:
             raise SupervisorError(body.decode(errors="replace").strip()[:_QUOTED])
         try:
             answer = json.loads(body)
@@ -100,18 +98,18 @@ class SupervisorClient:
         return answer
 
 
-def _explain(error: Exception) -> SupervisorError:
+def _explain(error: HttpRequestError) -> SupervisorError:
     """The library's own texts have addresses, which would change the status at each attempt."""
     port = f"port {SUPERVISOR_PORT} of its pod"
-    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+    if error.failure is HttpFailure.CERTIFICATE:
         return SupervisorError(f"the certificate at {port} isn't trusted")
-    if isinstance(error, aiohttp.ClientConnectorError) and isinstance(error.os_error, ConnectionRefusedError):
+    if error.failure is HttpFailure.PORT_CLOSED:
         return NoSupervisorError(
             f"nothing listens at {port}. Broker images before Sluice 0.4.0 lack this port: to restart the nodes with"
             " the present image, run kubectl sluice upgrade roll"
         )
-    if isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError):
+    if error.failure in (HttpFailure.UNREACHABLE, HttpFailure.CONNECT_TIMEOUT, HttpFailure.TLS):
         return SupervisorError(f"{port} can't be reached. Check that the pod runs, and that NetworkPolicies allow it")
-    if isinstance(error, TimeoutError):
+    if error.failure is HttpFailure.TIMEOUT:
         return SupervisorError(f"its supervisor didn't answer within {_SECONDS:g} s")
     return SupervisorError(f"{port} closed the connection. The broker's log says if it refused the operator")

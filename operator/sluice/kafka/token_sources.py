@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
-import os
 import re
 import ssl
 import time
@@ -15,14 +14,12 @@ from functools import cached_property
 from typing import Any, ClassVar, Final
 from urllib.parse import quote, quote_plus, urlsplit
 
-import aiohttp
-
+from sluice.http_requests import KIB, HttpFailure, HttpRequestError, ResponseTooLargeError, open_session, send_request
 from sluice.kafka.tokens import Token, TokenError
-from sluice.proxies import describe_proxy_error, proxy_for
 
 _REQUEST_SECONDS: Final = 10.0
 _AWS_SECONDS: Final = 30.0
-_MOST_BYTES: Final = 256 * 1024
+_MOST_BYTES: Final = 256 * KIB
 _MOST_QUOTED: Final = 200
 """Characters of a server's own words in a message."""
 _CHANGING: Final = re.compile(r"\s*(?:[\r\n]|Trace ID:).*", re.DOTALL)
@@ -80,43 +77,31 @@ class ClientCredentials:
         return base64.b64encode(f"{quote(self.client_id, '')}:{quote(self.client_secret, '')}".encode()).decode()
 
     async def _post(self, form: Mapping[str, str], headers: Mapping[str, str] = {}) -> tuple[int, Mapping[str, Any]]:
-        """Status and JSON of the answer. Redirections aren't followed: the secret is for this URL alone."""
-        proxy, body = proxy_for(self.url, os.environ), bytearray()
+        """The status of the response, and its JSON object, which is empty if the body is anything else."""
         try:
             trust = await asyncio.to_thread(ssl.create_default_context, cadata=self.ca_pem)
-            async with (
-                aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=_REQUEST_SECONDS)) as session,
-                session.post(
-                    self.url,
-                    data=form,
-                    headers={"Accept": "application/json", **headers},
-                    ssl=trust,
-                    proxy=proxy,
-                    allow_redirects=False,
-                ) as response,
-            ):
-                async for piece in response.content.iter_any():
-                    body += piece
-                    if len(body) > _MOST_BYTES:
-                        return response.status, {}
-        except (aiohttp.ClientError, OSError, ValueError) as error:
-            why = describe_proxy_error(error, proxy) or self._describe_failure(error)
-            raise TokenError(f"{self._endpoint} can't be reached: {why}") from None
+        except (ssl.SSLError, ValueError, TypeError):
+            raise TokenError(f"the CA for {self._endpoint} can't be read: set it to a certificate in PEM") from None
+        headers = {"Accept": "application/json", **headers}
         try:
-            answer = json.loads(body)
+            async with open_session(_REQUEST_SECONDS) as session:
+                response = await send_request(
+                    session, "POST", self.url, limit=_MOST_BYTES, tls=trust, headers=headers, data=form
+                )
+        except HttpRequestError as error:
+            why = str(error)
+            if error.failure is HttpFailure.CERTIFICATE:
+                why = f"its certificate isn't trusted ({error}); name the CA of {urlsplit(self.url).hostname}"
+            raise TokenError(f"{self._endpoint} can't be reached: {why}") from None
+        except ResponseTooLargeError as error:
+            if error.status == 200:
+                raise TokenError(f"{self._endpoint} returned more than {error.limit}: check the URL") from None
+            return error.status, {}  # a large error page, for which the status is the better explanation
+        try:
+            answer = json.loads(response.body)
         except ValueError:
             return response.status, {}
         return response.status, answer if isinstance(answer, dict) else {}
-
-    def _describe_failure(self, error: Exception) -> str:
-        if isinstance(error, TimeoutError):
-            return f"no answer within {_REQUEST_SECONDS:g} s"
-        if isinstance(error, aiohttp.ClientConnectorCertificateError):
-            why = getattr(error.certificate_error, "verify_message", "unknown reason")
-            return f"its certificate isn't trusted ({why}); name the CA of {urlsplit(self.url).hostname}"
-        if isinstance(error, aiohttp.ClientConnectorError):
-            return str(error.os_error)
-        return type(error).__name__  # aiohttp's own words may have the request's headers
 
     def _describe_refusal(self, status: int, answer: Mapping[str, Any]) -> str:
         code = answer.get("error")

@@ -7,9 +7,9 @@ from typing import Final
 
 import aiohttp
 
-from sluice.proxies import describe_proxy_error, proxy_for
+from sluice.http_requests import MIB, HttpFailure, HttpRequestError, ResponseTooLargeError, send_request
 
-_MAX_BYTES: Final = 16 * 1024 * 1024
+_MAX_BYTES: Final = 16 * MIB
 """Bytes that are read of one answer."""
 
 
@@ -32,20 +32,15 @@ async def fetch_page(
     Raises:
         FetchError: the server doesn't answer, or the response is too large.
     """
-    proxy = proxy_for(url, environment)
     try:
-        async with session.get(url, params=parameters, headers=headers, allow_redirects=False, proxy=proxy) as response:
-            body = bytearray()
-            async for piece in response.content.iter_any():
-                body += piece
-                if len(body) > _MAX_BYTES:
-                    raise FetchError(f"the answer has more than {_MAX_BYTES // 1024 // 1024} MiB")
-            return response.status, bytes(body)
-    except TimeoutError as error:
-        raise FetchError(f"no answer within {session.timeout.total:g} s") from error
-    except aiohttp.ClientConnectorCertificateError as error:
-        raise FetchError(f"its certificate isn't trusted: {error.certificate_error}") from error
-    except aiohttp.ClientConnectorError as error:  # whose own words differ from one time to the next
-        raise FetchError(describe_proxy_error(error, proxy) or f"it can't be reached: {error.os_error}") from error
-    except (aiohttp.ClientError, OSError, ValueError) as error:
-        raise FetchError(describe_proxy_error(error, proxy) or str(error) or type(error).__name__) from error
+        response = await send_request(
+            session, "GET", url, limit=_MAX_BYTES, environment=environment, params=parameters, headers=headers
+        )
+    except ResponseTooLargeError as error:
+        raise FetchError(f"the answer has more than {error.limit}") from None
+    except HttpRequestError as error:
+        if error.failure is HttpFailure.CERTIFICATE:
+            raise FetchError(f"its certificate isn't trusted: {error}") from None
+        is_sentence = error.failure in (HttpFailure.TIMEOUT, HttpFailure.PROXY)
+        raise FetchError(str(error) if is_sentence else f"it can't be reached: {error}") from None
+    return response.status, response.body

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Final
 
-import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
 
+from sluice.http_requests import open_session
 from sluice.observability.http_pages import FetchError, fetch_page
 from sluice.plan.cluster.log_recovery import LogRecovery
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
@@ -58,7 +58,7 @@ async def read_log_recovery(address: str) -> LogRecovery | None:
 
 
 async def _fetch_metrics(address: str, *names: str) -> str:
-    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=_SECONDS)) as session:
+    async with open_session(_SECONDS) as session:
         status, page = await fetch_page(session, f"http://{address}/metrics", [("name[]", name) for name in names])
     if status != 200:
         raise FetchError(f"{address} answers with status {status}")

@@ -134,7 +134,7 @@ async def test_a_server_that_wants_the_secret_in_the_form_gets_it_there():
         (307, {}, "status 307 and no token: check the URL"),
         (503, [SECRET], "status 503 and no token: Sluice retries"),
         (200, {"id_token": "hidden"}, "status 200 and no token"),
-        (200, {"access_token": "hidden" * 100_000}, "status 200 and no token"),
+        (200, {"access_token": "hidden" * 100_000}, "more than 256 KiB"),
         (200, {"access_token": build_jwt(exp=1)}, "check both clocks"),
     ],
     ids=["secret", "scope", "redirection", "outage", "other token", "huge", "expired"],
