@@ -104,7 +104,8 @@ class ArchiveStorage(Model):
         description="Secret with credentials that may also delete objects. Only the operator reads it. Default: `secretName`.",
     )
     ca_secret_ref: SecretKeyReference | None = Field(
-        default=None, description="CA certificate of `endpoint` in PEM, if it isn't a public one."
+        default=None,
+        description="CA certificate of `endpoint` in PEM, if it isn't a public one. It is trusted in addition to the system's CAs. S3 requests for object versions and locks trust only this CA.",
     )
 
 
@@ -136,7 +137,8 @@ class ArchiveVault(Model):
         | omit_default(),
     )
     ca_secret_ref: SecretKeyReference | None = Field(
-        default=None, description="CA certificate of `address` in PEM, if it isn't a public one."
+        default=None,
+        description="CA certificate of `address` in PEM, if it isn't a public one. It is trusted in addition to the system's CAs.",
     )
 
 

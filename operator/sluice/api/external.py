@@ -15,7 +15,8 @@ class ExternalTls(Model):
     """Encryption to an external cluster."""
 
     ca_secret_ref: SecretKeyReference | None = Field(
-        default=None, description="PEM certificates to trust. Default: those of the system."
+        default=None,
+        description="CA certificates in PEM that are trusted for the brokers, instead of the system's CAs. Default: the system's CAs.",
     )
 
 
@@ -51,7 +52,8 @@ class TokenEndpoint(Model):
         default=None, max_length=500, description="Parameter `audience`, for servers that need it."
     )
     ca_secret_ref: SecretKeyReference | None = Field(
-        default=None, description="PEM certificates to trust at this URL. Default: those of the system."
+        default=None,
+        description="CA certificates in PEM that are trusted for `tokenUrl`, instead of the system's CAs. Default: the system's CAs.",
     )
 
 

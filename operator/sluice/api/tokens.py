@@ -65,7 +65,8 @@ class Oidc(Model):
         description="URL of the issuer's public keys. Default: `jwks_uri` of `<issuer>/.well-known/openid-configuration`.",
     )
     ca_secret_ref: SecretKeyReference | None = Field(
-        default=None, description="PEM certificates to trust at these URLs. Default: those of the system."
+        default=None,
+        description="CA certificates in PEM that are trusted for `issuer` and `jwksUri`, instead of the system's CAs. Default: the system's CAs.",
     )
     namespaces: list[NamespaceSubjects] = Field(
         default_factory=list,

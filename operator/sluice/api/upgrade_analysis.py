@@ -78,7 +78,8 @@ class Prometheus(Model):
         default=None, description="Bearer token for the server. Default: none."
     )
     ca_secret_ref: SecretKeyReference | None = Field(
-        default=None, description="PEM certificates to trust. Default: those of the system."
+        default=None,
+        description="CA certificates in PEM that are trusted for `address`, instead of the system's CAs. Default: the system's CAs.",
     )
     interval_seconds: int = Field(
         default=10,
