@@ -14,7 +14,7 @@ export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup venv check binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
-	e2e test bench picture lock generate clean clean-cache
+	e2e test bench docs picture lock generate clean clean-cache
 
 help: ## This list
 	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
@@ -36,7 +36,7 @@ test: setup ## check, and every kind once with real servers, in 20 minutes (KEEP
 test-%: setup ## The other tests of a subject (hack/suites.py), such as test-replay or test-keys; test-all: every test
 	@$(PYTHON) -m hack.run_suites $*
 
-check: venv ## Static checks and unit tests (the inner loop, under 2 minutes)
+check: venv ## Static checks and unit tests (the inner loop)
 	$(VENV)/bin/ruff format --check -q .
 	# Without its cache, which doesn't notice that a module that imports are sorted by has come or gone.
 	@$(VENV)/bin/ruff check -q --no-cache .
@@ -73,6 +73,9 @@ cluster-down: venv ## Remove the local Kubernetes
 bench: setup ## A benchmark: make bench BENCH=replay (ARGS='--help': what else it can be told)
 	@test -n "$(BENCH)" || { echo "which one? make bench BENCH=<name>, of:"; ls bench; exit 2; }
 	@$(PYTHON) -m bench.$(subst -,_,$(BENCH)) $(ARGS)
+
+docs: venv ## The manual as a site with search, in build/site; fails if a link is broken
+	@$(PYTHON) -m hack.docs_site
 
 picture: venv ## docs/dashboard.png, from the running demo (ARGS='--help': from another cluster)
 	@hack/setup.sh fonts

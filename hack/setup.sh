@@ -1,8 +1,8 @@
 #!/bin/sh
 # What the project needs on this machine: `hack/setup.sh python` makes the Python environment, `hack/setup.sh packages`
 # sees to the other programs; both unless said. `hack/setup.sh demo` is both, and checks that the demo's Kubernetes can
-# run. `hack/setup.sh peers` installs what benchmarks compare with, `hack/setup.sh node` what Azurite needs, and
-# `hack/setup.sh browser` the Chromium for the dashboard's tests. `hack/setup.sh fonts` is for the dashboard's picture.
+# run. `hack/setup.sh peers` installs what benchmarks compare with, `hack/setup.sh node` what Azurite and `make docs` need, and
+# `hack/setup.sh browser` the Chromium for tests of web pages. `hack/setup.sh fonts` is for the dashboard's picture.
 # It checks everything first. If something is left for the user to do, it says all of that and installs nothing.
 # Otherwise it installs Debian packages, and says so before. macOS runs this with bash 3.2, and without GNU's programs.
 set -eu

@@ -266,6 +266,7 @@ SUITES: Final = (
             *_package("kafka/wire/*", "kafka/record*", "worker/selection/*"),
         ),
     ),
+    Suite("docs", minutes=1, tests=_integration("docs/"), sources=("hack/docs_site/*", "docs/*")),
     Suite(
         "old-kafka",
         minutes=5,

@@ -1,0 +1,24 @@
+"""``python -m hack.docs_site``: builds the site into ``build/site``."""
+
+from __future__ import annotations
+
+import sys
+
+from hack.cache import ROOT
+from hack.docs_site.build import add_mermaid, build_site
+from hack.docs_site.pages import ManualError
+
+
+def main() -> None:
+    site = ROOT / "build" / "site"
+    try:
+        build_site(ROOT, site)
+    except ManualError as error:
+        sys.exit(f"docs: the site was not built:\n{error}")
+    add_mermaid(site)
+    print("The site is in build/site. To read it at http://127.0.0.1:8000, run:")
+    print("  python3 -m http.server --bind 127.0.0.1 --directory build/site 8000")
+
+
+if __name__ == "__main__":
+    main()
