@@ -20,6 +20,7 @@ from typing import Final
 from urllib.parse import quote, unquote, urlsplit
 
 from markdown_it import MarkdownIt
+from markdown_it.renderer import RendererHTML
 from markdown_it.token import Token
 from pygments import highlight
 from pygments.formatters import HtmlFormatter
@@ -31,6 +32,7 @@ PAGE_PATTERNS: Final = ("*.md", "docs/**/*.md", "bench/README.md", "broker_image
 MERMAID_SCRIPT: Final = "assets/mermaid.js"
 _IMAGE_SUFFIXES: Final = (".png", ".svg", ".jpg")
 _MARKDOWN: Final = MarkdownIt("commonmark").enable(["table", "strikethrough"])
+_HTML: Final = RendererHTML()
 
 
 class ManualError(Exception):
@@ -118,14 +120,14 @@ class PageWriter:
             elif token.type == "html_block":
                 yield token.content
             else:
-                yield _MARKDOWN.renderer.renderToken(page.tokens, at, _MARKDOWN.options, {})
+                yield _HTML.renderToken(page.tokens, at, _MARKDOWN.options, {})
         # Mermaid has several megabytes, so only pages with a diagram load it.
         if any(token.type == "fence" and token.info == "mermaid" for token in page.tokens):
             yield f'\n<script src="{_relative_address(page.path, MERMAID_SCRIPT)}"></script>\n'
 
     def _render_inline(self, page: Page, inline: Token) -> str:
         children: Sequence[Token] = [self._with_site_address(page, inline, child) for child in inline.children or ()]
-        return str(_MARKDOWN.renderer.render([inline.copy(children=children)], _MARKDOWN.options, {}))
+        return _HTML.render([inline.copy(children=children)], _MARKDOWN.options, {})
 
     def _with_site_address(self, page: Page, inline: Token, token: Token) -> Token:
         """A link or an image with its address in the site. Other tokens are returned unchanged."""
@@ -207,9 +209,10 @@ def _allow_breaks_in_code(html: str) -> str:
 
 def _find_lexer(*, language: str = "", file_name: str = "") -> Lexer:
     try:
-        return get_lexer_for_filename(file_name) if file_name else get_lexer_by_name(language)
+        lexer: Lexer = get_lexer_for_filename(file_name) if file_name else get_lexer_by_name(language)
     except ClassNotFound:
-        return TextLexer()
+        lexer = TextLexer()
+    return lexer
 
 
 def _highlight(code: str, lexer: Lexer) -> str:
