@@ -26,7 +26,7 @@ USAGE: Final = "usage: python -m demo up | disaster | down"
 def up(console: Console) -> int:
     """Run the demo; exit code 0 if everything, the check of the replay included, went well."""
     steps = Steps(console, LOGS, TOTAL_STEPS)
-    return _run_steps(steps, Demo(steps).run, "`make demo` goes on from here")
+    return _run_steps(steps, Demo(steps).run, "`make demo` continues from here")
 
 
 def show_disaster(console: Console) -> int:

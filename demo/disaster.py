@@ -195,7 +195,7 @@ class Disaster:
 
     def wait_for_next_timeline(self) -> None:
         """Wait until the Archive follows the new Kafka."""
-        with self.steps.step("The archive goes on") as step:
+        with self.steps.step("Resume archiving") as step:
             kafka_id = self.cluster.body()["status"]["clusterId"]
             body = self.space.wait(
                 archives.KIND,
@@ -204,7 +204,8 @@ class Disaster:
                 seen=partial(show_readiness, step, f"archive {ARCHIVE}"),
             )
             status = (body or {})["status"]
-            step.result(f"timeline {status['timeline']} follows the new Kafka; restore point {status['restorePoint']}")
+            generation, point = status["timeline"], status["restorePoint"]
+            step.result(f"archive generation {generation} follows the new Kafka cluster; restore point {point}")
 
     def _apply(self, stage: str) -> list[str]:
         """Apply a folder of the example by an overlay, which adds the Secrets and what is special to this run."""

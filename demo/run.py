@@ -210,8 +210,8 @@ def tell(step: Step, findings: Sequence[check.Finding]) -> None:
     """
     for finding in findings:
         if finding.holds:
-            step.result(f"holds: {finding.text}")
-    if missed := [f"DOESN'T HOLD: {finding.text}" for finding in findings if not finding.holds]:
+            step.result(f"passed: {finding.text}")
+    if missed := [f"FAILED: {finding.text}" for finding in findings if not finding.holds]:
         raise DemoError("\n".join(missed))
 
 

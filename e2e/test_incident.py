@@ -72,7 +72,7 @@ def test_the_readme_finds_records_among_the_demos_flights(solo: KafkaCluster, sp
         for words in commands
         if "dashboard" not in words
     )
-    assert "no object of Sluice" not in status
+    assert "no Sluice objects found" not in status
     assert f"{len(events):,} offsets from 2013-01-31" in timeline
     hour = flights.within(events, datetime(2013, 2, 1, 11, tzinfo=UTC), datetime(2013, 2, 1, 12, tzinfo=UTC))
     united = sorted(one.value.decode() for one in hour if one.carrier == "UA")

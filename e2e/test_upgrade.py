@@ -82,7 +82,7 @@ def _finalize(cluster: KafkaCluster) -> None:
     assert raised is not None
     assert raised["status"]["formatVersion"] == "4.4.0"
     back = ("--type=merge", "-p", '{"spec":{"version":"4.3.1"}}', "--dry-run=server")
-    assert "spec.version can't go back to 4.3.1" in space.attempt("patch", "messagingcluster", name, *back).stderr
+    assert "spec.version can't be downgraded to 4.3.1" in space.attempt("patch", "messagingcluster", name, *back).stderr
 
 
 class Rollout:

@@ -45,7 +45,7 @@ def describe_proxy_error(error: BaseException, proxy: str | None) -> str | None:
     elif isinstance(error, aiohttp.ClientProxyConnectionError):
         what = f"the proxy {error.host}:{error.port} can't be reached"
     elif isinstance(error, aiohttp.InvalidURL) and error.url == proxy:
-        what = "the proxy's address is no valid URL"
+        what = "the proxy's address is not a valid URL"
     else:
         return None
     return f"{what}; correct HTTPS_PROXY, or add the server to NO_PROXY"

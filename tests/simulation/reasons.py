@@ -4,7 +4,7 @@ import re
 
 from sluice.api.objects import Key
 
-_OWNER = re.compile(r"belongs to (\w+) ([\w.-]+)/([\w.-]+), which had it first")
+_OWNER = re.compile(r"belongs to (\w+) ([\w.-]+)/([\w.-]+), which claimed it first")
 
 
 def allows_namespace(cluster, namespace):

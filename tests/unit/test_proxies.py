@@ -91,7 +91,7 @@ def behind_the_proxy(server: RefusingServer, monkeypatch: pytest.MonkeyPatch) ->
 
 @pytest.mark.parametrize(
     ("address", "said"),
-    [("{}", "refuses the connection (status 403)"), ("127.0.0.1:port", "is no valid URL")],
+    [("{}", "refuses the connection (status 403)"), ("127.0.0.1:port", "is not a valid URL")],
 )
 async def test_trouble_with_the_proxy_is_told_without_its_password(
     server: RefusingServer, address: str, said: str

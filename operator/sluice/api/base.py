@@ -152,10 +152,10 @@ MAX_CONFIGS: Final = 500
 CONFIG_KEY: Final = r"[a-zA-Z0-9._-]+"
 """Name of a Kafka configuration. Anything else could stand for another key, or for a line of its own, in a file."""
 CONFIG_KEYS: Final[tuple[JsonDict, ...]] = (
-    cel("!('' in self)", "config has an empty key: give it the name of a Kafka configuration"),
+    cel("!('' in self)", "config contains an empty key: each key must be the name of a Kafka setting"),
     cel(
         f"self.all(k, k == '' || k.matches('^{CONFIG_KEY}$'))",
-        'config has a key with a character that no Kafka configuration has: use only letters, digits and the characters "." "_" "-"',
+        'a key in config contains a character that is not valid in the name of a Kafka setting: use only letters, digits and the characters "." "_" "-"',
     ),
 )
 """Rules on a map of Kafka configurations."""
@@ -169,8 +169,8 @@ class ClusterReference(Model):
         default=None,
         min_length=1,
         max_length=63,
-        description="Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the"
-        " object's namespace in `spec.allowedNamespaces`.",
+        description="Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another "
+        "namespace must list this object's namespace in `spec.allowedNamespaces`.",
     )
 
 
@@ -233,12 +233,12 @@ class Condition(Model):
     """A condition in the shape of ``metav1.Condition``."""
 
     type: str = Field(description="Name of the condition, such as `Ready`.")
-    status: Literal["True", "False", "Unknown"] = Field(description="Whether the condition holds.")
-    reason: str = Field(description="Reason, as one word from a fixed set.")
+    status: Literal["True", "False", "Unknown"] = Field(description="Status of the condition.")
+    reason: str = Field(description="Reason for the status, as one word from a fixed list.")
     message: str = Field(default="", description="What happened, why, and what to do.")
     observed_generation: int | None = Field(
         default=None,
-        description="Generation of the spec that this condition belongs to.",
+        description="The `metadata.generation` that this condition is based on.",
         alias="observedGeneration",
     )
     last_transition_time: str = Field(description="When `status` last changed.", alias="lastTransitionTime")
@@ -249,7 +249,8 @@ class Status(Model):
 
     observed_generation: int | None = Field(
         default=None,
-        description="Generation of the spec that this status belongs to; -1 until the operator has looked.",
+        description="The `metadata.generation` that this status is based on. It is -1 until the operator first "
+        "reconciles the object.",
     )
     conditions: list[Condition] = Field(
         default_factory=list,

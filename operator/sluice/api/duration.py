@@ -23,10 +23,10 @@ _WRITTEN: Final = {"d": _DAY, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1}
 """The units that Sluice itself writes. Earlier releases read no others."""
 MILLISECONDS: Final = {"y": 365 * _DAY, "w": 7 * _DAY, **_WRITTEN}
 UNITS: Final = (
-    "The units are y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:"
-    " 183d for six months"
+    "The units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in "
+    "days: 183d for six months"
 )
-NOT_A_DURATION: Final = f"a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. {UNITS}"
+NOT_A_DURATION: Final = f"a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. {UNITS}"
 
 
 def milliseconds(duration: str) -> int:
@@ -66,7 +66,10 @@ def explain_ambiguity(duration: str) -> str | None:
     if (found := AMBIGUOUS_POINT.match(duration)) is None:
         return None
     longer, shorter = (number + duration[found.end() :] for number in list_meanings(found[0]))
-    return f"{duration} counts as {normalize_duration(duration)}, but its point may separate thousands: set {longer} or {shorter}"
+    return (
+        f"{duration} is ambiguous: it would be read as {normalize_duration(duration)}, but the dot could also be "
+        f"a thousands separator. Set {longer} or {shorter}"
+    )
 
 
 def find_ambiguous_durations(part: Model, path: str = "spec") -> Iterator[str]:

@@ -45,7 +45,7 @@ def keep_cluster_rule(kind: str, *traces: str) -> Mapping[str, Any]:
         "!has(oldSelf.spec.clusterRef) || self.spec.clusterRef == oldSelf.spec.clusterRef ||"
         " (has(oldSelf.status) && has(oldSelf.status.conditions) &&"
         f" {untouched} && oldSelf.status.conditions.exists(c, c.type == 'Ready' && c.reason == 'ClusterNotFound'))",
-        f"clusterRef can't be changed, unless Sluice has never found the cluster: create another {kind}",
+        f"clusterRef can't be changed after Sluice has found the cluster: create another {kind}",
         field_path=".spec.clusterRef",
     )
 

@@ -24,20 +24,25 @@ class ResourceRequirements(Passed):
     """Requests and limits of a container."""
 
     requests: FreeForm | None = Field(
-        default=None, description="Amounts that are reserved, by resource (such as `cpu`)."
+        default=None, description="Resource requests of the container, such as `cpu` and `memory`."
     )
-    limits: FreeForm | None = Field(default=None, description="Amounts that may not be exceeded, by resource.")
+    limits: FreeForm | None = Field(
+        default=None, description="Resource limits of the container, such as `cpu` and `memory`."
+    )
 
 
 class Toleration(Passed):
     """A taint that pods tolerate."""
 
     key: str | None = Field(default=None, description="Key of the taint. If empty, all keys match.")
-    operator: str | None = Field(default=None, description="How key and value are compared; `Equal` unless set.")
+    operator: str | None = Field(
+        default=None, description="How the key and the value are compared. Defaults to `Equal`."
+    )
     value: str | None = Field(default=None, description="Value of the taint.")
     effect: str | None = Field(default=None, description="Effect of the taint. If empty, all effects match.")
     toleration_seconds: int | None = Field(
-        default=None, description="Seconds for which `NoExecute` is tolerated; forever unless set."
+        default=None,
+        description="How many seconds the pod tolerates a `NoExecute` taint. By default, there is no limit.",
     )
 
 
@@ -46,25 +51,33 @@ class LabelSelectorRequirement(Passed):
 
     key: str = Field(description="Label.")
     operator: str = Field(description="`In`, `NotIn`, `Exists` or `DoesNotExist`.")
-    values: list[str] = Field(default_factory=list, description="Values for `In` and `NotIn`.")
+    values: list[str] = Field(
+        default_factory=list, description="Values to compare with, if the operator is `In` or `NotIn`."
+    )
 
 
 class LabelSelector(Passed):
     """Labels that objects must have."""
 
-    match_labels: dict[str, str] = Field(default_factory=dict, description="Labels with these values.")
+    match_labels: dict[str, str] = Field(
+        default_factory=dict, description="Labels that an object must have, with exactly these values."
+    )
     match_expressions: list[LabelSelectorRequirement] = Field(
-        default_factory=list, description="Further conditions, all of which have to hold."
+        default_factory=list, description="Label selector requirements. An object must meet all of them."
     )
 
 
 class TopologySpreadConstraint(Passed):
     """Constraint on the spread of pods over Kubernetes nodes."""
 
-    max_skew: int = Field(description="How unevenly pods may be spread.")
-    topology_key: str = Field(description="Label of Kubernetes nodes over whose values pods are spread.")
+    max_skew: int = Field(description="Largest permitted difference between the numbers of pods in two domains.")
+    topology_key: str = Field(
+        description="Label of Kubernetes nodes. Each of its values is a domain over which pods are spread."
+    )
     when_unsatisfiable: str = Field(description="`DoNotSchedule` or `ScheduleAnyway`.")
-    label_selector: LabelSelector | None = Field(default=None, description="Pods that are counted.")
+    label_selector: LabelSelector | None = Field(
+        default=None, description="Selects the pods that are counted in each domain."
+    )
     match_label_keys: list[str] = Field(
         default_factory=list,
         description="Keys of labels. Only pods that have the same values in these labels as this pod are counted.",
@@ -72,14 +85,17 @@ class TopologySpreadConstraint(Passed):
     min_domains: int | None = Field(
         default=None, description="Minimum number of domains (values of `topologyKey`) over which pods are spread."
     )
-    node_affinity_policy: str | None = Field(default=None, description="`Honor` or `Ignore` node affinity.")
+    node_affinity_policy: str | None = Field(
+        default=None,
+        description="Whether the pod's node affinity is respected (`Honor`) or not (`Ignore`) when domains are counted.",
+    )
     node_taints_policy: str | None = Field(default=None, description="`Honor` or `Ignore` taints.")
 
 
 class IPBlock(Passed):
     """A range of addresses."""
 
-    cidr: str = Field(description="Range, such as `10.0.0.0/8`.")
+    cidr: str = Field(description="Range of IP addresses, such as `10.0.0.0/8`.")
     except_: list[str] = Field(alias="except", default_factory=list, description="Ranges in `cidr` that are excluded.")
 
 
@@ -95,5 +111,6 @@ class NetworkPolicyPeer(Passed):
         description="Namespaces whose pods may connect. An empty selector matches all namespaces. Default: the cluster's namespace.",
     )
     ip_block: IPBlock | None = Field(
-        default=None, description="Addresses, instead of `podSelector` and `namespaceSelector`."
+        default=None,
+        description="IP addresses that may connect. Use this field instead of `podSelector` and `namespaceSelector`.",
     )

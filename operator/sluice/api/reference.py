@@ -111,7 +111,7 @@ def _rules(schema: Mapping[str, Any], spec: Mapping[str, Any]) -> list[str]:
         rules.append((about, rule["message"]))
     if not rules:
         return []
-    return ["## Refused at admission", "", *(f"- `{path}`: {message}" for path, message in rules), ""]
+    return ["## Validation rules", "", *(f"- `{path}`: {message}" for path, message in rules), ""]
 
 
 def _messages(schema: Mapping[str, Any], path: str) -> Iterator[tuple[str, str]]:

@@ -38,14 +38,14 @@ from sluice.cli.options import (
 from sluice.cli.replay import commands as replay_commands
 
 UserName = Annotated[str, typer.Argument(metavar="USER", help="Name of the User.")]
-Why = Annotated[str, typer.Option("--reason", help="Reason, for the audit log.", show_default=False)]
+Why = Annotated[str, typer.Option("--reason", help="Reason to record in the audit log.", show_default=False)]
 ErasureName = Annotated[str, typer.Argument(metavar="ERASURE", help="Name of the Erasure.")]
 ErasureTimeout = Annotated[
     int,
     typer.Option(
         parser=parse_seconds,
         metavar="DURATION",
-        help="How long to wait: 2m, or seconds. The erasure goes on afterwards.",
+        help="How long to wait, as a duration such as 2m or in seconds. The erasure continues after a timeout.",
     ),
 ]
 GroupName = Annotated[str, typer.Argument(metavar="GROUP", help="Name of the ConsumerGroup.")]
@@ -71,8 +71,8 @@ def register(app: typer.Typer) -> None:
     add_commands(holds, release)
     rotation = add_group(app, "rotate", "Replace credentials while clients keep working.")
     add_commands(rotation, user=rotate, cluster=rotate_cluster)
-    add_commands(add_group(app, "revoke", "Take credentials away at once."), user=revoke)
-    add_commands(add_group(app, "erasure", "Follow and approve erasures of keys."), watch, approve)
+    add_commands(add_group(app, "revoke", "Revoke credentials immediately."), user=revoke)
+    add_commands(add_group(app, "erasure", "Watch and approve erasures of record keys."), watch, approve)
     topics = add_group(app, "topic", "Show topics, and read, search, write or erase their records.")
     listing_commands.register_topics(topics)
     timeline_command.register(topics)
@@ -83,7 +83,7 @@ def register(app: typer.Typer) -> None:
     listing_commands.register_groups(groups)
     group_commands.register(groups)
     add_commands(groups, snapshot, snapshots)
-    listing_commands.register_users(add_group(app, "user", "Show Users' logins and rights."))
+    listing_commands.register_users(add_group(app, "user", "Show the credentials and ACLs of Users."))
     client_command.register(app)
     app.command(cls=PlainCommand)(completion)
 
@@ -93,14 +93,16 @@ def doctor(
     output: Output = None,
     bundle: Annotated[
         Path | None,
-        typer.Option(help="Also write an archive (tar.gz) for support: objects, Events, logs, without secrets."),
+        typer.Option(
+            help="Also write a support bundle (tar.gz) with objects, Events and logs. It contains no secrets."
+        ),
     ] = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Say what is wrong with a cluster, since when, what it blocks, and what to do next.
+    """Diagnose a cluster: show each problem, when it began, what it blocks, and how to fix it.
 
-    Exit code 1 if anything is wrong.
+    The exit code is 1 if there is any problem.
     """
     from sluice.cli.doctor.report import run_doctor
 
@@ -109,18 +111,28 @@ def doctor(
 
 def check(
     paths: Annotated[
-        list[str], typer.Argument(metavar="PATH...", help="Folders or files with manifests; - for standard input.")
+        list[str],
+        typer.Argument(
+            metavar="PATH...", help="Directories or files that contain the manifests, or - for standard input."
+        ),
     ],
     against: Annotated[
         list[str] | None,
-        typer.Option(metavar="PATH", help="The manifests before the change: a folder, a file or -. May be repeated."),
+        typer.Option(
+            metavar="PATH",
+            help="Directory or file that contains the manifests before the change, or - for standard input. Can be "
+            "repeated.",
+        ),
     ] = None,
     output: Output = None,
-    namespace: Annotated[str, typer.Option("--namespace", "-n", help="Namespace of objects without one.")] = "default",
+    namespace: Annotated[
+        str, typer.Option("--namespace", "-n", help="Namespace to use for manifests that don't specify one.")
+    ] = "default",
 ) -> None:
-    """Check manifests and their change as admission would, without a cluster or a registry.
+    """Validate manifests and their changes offline, with the same rules as kubectl apply.
 
-    Exit code 1 after an error, and 3 if the check is incomplete.
+    The command needs no cluster or schema registry. The exit code is 1 if it finds an error, and 3 if it could
+    not check everything.
     """
     from sluice.cli.check import run_check
 
@@ -135,17 +147,17 @@ def rebalance(cluster: ClusterName, namespace: Namespace = None, context: Contex
 
 
 def let_go(
-    namespaces: Annotated[list[str], typer.Argument(metavar="NAMESPACE", help="Namespaces, by name.")],
+    namespaces: Annotated[list[str], typer.Argument(metavar="NAMESPACE", help="Names of the namespaces.")],
     context: Context = None,
 ) -> None:
-    """Remove Sluice's finalizers in namespaces that no operator watches any more; nothing in Kafka is touched."""
+    """Remove Sluice's finalizers in namespaces that no operator watches. This changes nothing in Kafka."""
     from sluice.cli.remove_finalizers import run_remove_finalizers
 
     raise typer.Exit(run_remove_finalizers(namespaces, context))
 
 
 def finalize(cluster: ClusterName, namespace: Namespace = None, context: Context = None) -> None:
-    """Raise the feature levels that upgrades didn't raise. After that, there is no way back to the older version."""
+    """Finalize an upgrade by raising Kafka's feature levels. You can't downgrade Kafka afterwards."""
     _upgrade_act("finalize", cluster, namespace, context)
 
 
@@ -155,7 +167,7 @@ def retry(cluster: ClusterName, namespace: Namespace = None, context: Context = 
 
 
 def roll(cluster: ClusterName, namespace: Namespace = None, context: Context = None) -> None:
-    """Restart nodes with the pods of a new Sluice release now, instead of in the next maintenance window."""
+    """Start the rolling restart for a new Sluice release now, instead of in the next maintenance window."""
     _upgrade_act("roll", cluster, namespace, context)
 
 
@@ -170,34 +182,39 @@ def import_(
         str,
         typer.Argument(
             metavar="[NAMESPACE/]CLUSTER",
-            help="The MessagingCluster. With --from-strimzi, the objects refer to it from their own namespaces, or "
-            "from that of -n.",
+            help="Name of the MessagingCluster that the generated objects refer to. With --from-strimzi, the "
+            "objects keep their own namespaces, unless -n specifies one for all of them.",
         ),
     ],
     to: Annotated[
         Path | None,
-        typer.Option(metavar="FOLDER", help="Write a file for each kind into this folder, instead of standard output."),
+        typer.Option(
+            metavar="FOLDER",
+            help="Write one file for each kind into this directory, instead of printing the manifests.",
+        ),
     ] = None,
     from_strimzi: Annotated[
         str | None,
         typer.Option(
             metavar="PATH",
-            help="Convert the KafkaTopics and KafkaUsers in this file or folder (- for standard input), without "
-            "connecting to a cluster.",
+            help="Convert the KafkaTopics and KafkaUsers in this file or directory (- for standard input), "
+            "without connecting to a cluster.",
         ),
     ] = None,
     strimzi_cluster: Annotated[
         str | None,
         typer.Option(
-            metavar="NAME", help="With --from-strimzi: convert only objects with this label strimzi.io/cluster."
+            metavar="NAME",
+            help="With --from-strimzi: convert only objects whose strimzi.io/cluster label has this value.",
         ),
     ] = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Write manifests of the topics, users and groups that a Kafka has; applying them changes nothing there.
+    """Generate manifests for the topics, users and groups of an existing Kafka cluster.
 
-    A report goes to standard error. Exit code 1 if it lists anything as "not written".
+    Applying the manifests changes nothing in Kafka. The command prints a report to standard error. The exit code
+    is 1 if the report lists anything as "not written".
     """
     from sluice.cli.importing import run_import, run_strimzi
 
@@ -205,7 +222,7 @@ def import_(
         home, name = read_name("CLUSTER", cluster)
         raise typer.Exit(run_strimzi(name, from_strimzi, to, namespace, strimzi_cluster, home))
     if strimzi_cluster is not None:
-        raise typer.BadParameter("--strimzi-cluster needs --from-strimzi: set both, or leave it out")
+        raise typer.BadParameter("--strimzi-cluster needs --from-strimzi: set both flags, or omit --strimzi-cluster")
     namespace, name = read_name("CLUSTER", cluster, namespace)
     raise typer.Exit(run_import(name, to, namespace, context))
 
@@ -236,7 +253,7 @@ def report(
 def changes(
     cluster: ClusterName, output: ReportOutput = None, namespace: Namespace = None, context: Context = None
 ) -> None:
-    """Show shorter retentions that wait for consent: the records and bytes to be deleted, and who needs them."""
+    """Show retention changes that wait for confirmation, what they would delete, and who still needs it."""
     from sluice.cli.retention_report import run_changes
 
     raise typer.Exit(run_changes(cluster, output.value if output else None, namespace, context))
@@ -244,7 +261,7 @@ def changes(
 
 def release(
     hold: Annotated[str, typer.Argument(metavar="HOLD", help="Name of the RetentionHold.")],
-    reason: Annotated[str | None, typer.Option(help="Why, for the audit log. Needed with --yes.")] = None,
+    reason: Annotated[str | None, typer.Option(help="Reason to record in the audit log. Required with --yes.")] = None,
     yes: Annotated[
         bool, typer.Option("--yes", help="Release the hold, instead of only showing what a release would do.")
     ] = False,
@@ -262,7 +279,7 @@ def release(
 def rotate(
     user: UserName, reason: Why = "", timeout: Seconds = 60, namespace: Namespace = None, context: Context = None
 ) -> None:
-    """Give a User a new password or certificate. The former one stays valid until it is unused."""
+    """Give a User a new password or certificate. The previous one remains valid until clients stop using it."""
     from sluice.cli.user_keys import run_new_keys
 
     raise typer.Exit(run_new_keys(user, reason, timeout, False, namespace, context))
@@ -272,18 +289,27 @@ def rotate_cluster(
     cluster: ClusterName,
     *,
     certificates: Annotated[
-        bool, typer.Option("--certificates", help="The brokers' certificates. This is the default.")
+        bool, typer.Option("--certificates", help="Replace the brokers' certificates. This is the default.")
     ] = False,
-    ca: Annotated[bool, typer.Option("--ca", help="The listeners' CA, which clients trust.")] = False,
-    clients_ca: Annotated[bool, typer.Option("--clients-ca", help="The CA of Users' certificates.")] = False,
-    quorum_ca: Annotated[bool, typer.Option("--quorum-ca", help="The quorum's CA. Restarts each node once.")] = False,
-    wait: Annotated[bool, typer.Option("--wait", help="Also wait for the overlap of CAs, and for restarts.")] = False,
+    ca: Annotated[bool, typer.Option("--ca", help="Replace the CA of the listeners, which clients trust.")] = False,
+    clients_ca: Annotated[
+        bool, typer.Option("--clients-ca", help="Replace the CA that signs the certificates of Users.")
+    ] = False,
+    quorum_ca: Annotated[
+        bool,
+        typer.Option(
+            "--quorum-ca", help="Replace the CA of the controller quorum. This restarts each Kafka node once."
+        ),
+    ] = False,
+    wait: Annotated[
+        bool, typer.Option("--wait", help="Also wait until the old CA is removed and all restarts have finished.")
+    ] = False,
     reason: Why = "",
     timeout: Seconds = 180,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Replace a cluster's certificates or CAs. Only the quorum's CA restarts nodes."""
+    """Replace a cluster's certificates or CAs. Only replacing the quorum's CA restarts Kafka nodes."""
     from sluice.api.certificates import Subject
     from sluice.cli.cluster_keys import run_rotation
 
@@ -295,7 +321,10 @@ def rotate_cluster(
 def revoke(
     user: UserName, reason: Why = "", timeout: Seconds = 60, namespace: Namespace = None, context: Context = None
 ) -> None:
-    """End all passwords, certificates and tokens of a User now, also on open connections. New ones work."""
+    """Revoke all passwords, certificates and tokens of a User immediately, even on open connections.
+
+    Credentials that are issued after the revocation work as usual.
+    """
     from sluice.cli.user_keys import run_new_keys
 
     raise typer.Exit(run_new_keys(user, reason, timeout, True, namespace, context))
@@ -303,29 +332,41 @@ def revoke(
 
 def erase(
     topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")],
-    key: Annotated[str | None, typer.Option(help="The key. It stays in your shell's history.")] = None,
+    key: Annotated[
+        str | None,
+        typer.Option(help="The record key to erase. A key that you pass in this way remains in your shell's history."),
+    ] = None,
     key_file: Annotated[
         Path | None,
-        typer.Option(help="File with the key, or - for stdin. A line break at the end of a text is ignored."),
+        typer.Option(
+            help="File that contains the key, or - for standard input. A trailing line break in a text key is ignored."
+        ),
     ] = None,
     encoding: Annotated[
-        KeyEncoding, typer.Option(help="How the key is written. text is UTF-8, and raw takes every byte of a file.")
+        KeyEncoding,
+        typer.Option(help="Encoding of the key. text means UTF-8, and raw uses every byte of the file unchanged."),
     ] = KeyEncoding.TEXT,
     name: Annotated[
         str | None,
-        typer.Option(help="Name of the Erasure, such as a ticket number; capitals become small. Don't use the key."),
+        typer.Option(
+            help="Name of the Erasure, such as a ticket number. It is converted to lower case. Don't use the record "
+            "key as the name."
+        ),
     ] = None,
     allow_early_compaction: Annotated[
         bool,
-        typer.Option("--allow-early-compaction", help="Lift the topic's min.compaction.lag.ms during the erasure."),
+        typer.Option(
+            "--allow-early-compaction", help="Disable the topic's min.compaction.lag.ms setting while the erasure runs."
+        ),
     ] = False,
     timeout: ErasureTimeout = 600,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Erase all records of a key from a topic. Without --key and --key-file, it asks for the key.
+    """Erase all records of a key from a topic. Without --key or --key-file, you are prompted for the key.
 
-    Exit code 0 if the key's values are gone, 3 if they aren't gone yet, and 1 if they remain or the key wasn't found.
+    The exit code is 0 if the key's values are gone, and 3 if they aren't gone yet. It is 1 if they will remain, or
+    if the key wasn't found.
     """
     from sluice.cli.erasure import ErasureRequest, run_erase
 
@@ -339,7 +380,7 @@ def erase(
 def watch(
     erasure: ErasureName, timeout: ErasureTimeout = 600, namespace: Namespace = None, context: Context = None
 ) -> None:
-    """Follow an erasure, and show its result and other places that may have the key."""
+    """Watch an erasure, and show its result and the other places that may still contain the key."""
     from sluice.cli.erasure import run_erasure_watch
 
     raise typer.Exit(run_erasure_watch(erasure, timeout, namespace, context))
@@ -347,14 +388,14 @@ def watch(
 
 def approve_restore(
     cluster: ClusterName,
-    plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have read.")] = None,
+    plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have reviewed.")] = None,
     break_glass: Annotated[
-        str | None, typer.Option(metavar="REASON", help="Let the restore begin without approvals, for this reason.")
+        str | None, typer.Option(metavar="REASON", help="Start the restore without approvals, and record this reason.")
     ] = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Approve a restore that waits for approval. You also need the rights to get and patch the MessagingCluster."""
+    """Approve a restore that waits for approval. You also need permission to get and patch the MessagingCluster."""
     from sluice.cli.restore_approval import run_restore_approve
 
     raise typer.Exit(run_restore_approve(cluster, plan, break_glass, namespace, context))
@@ -362,9 +403,9 @@ def approve_restore(
 
 def approve(
     erasure: ErasureName,
-    plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have read.")] = None,
+    plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have reviewed.")] = None,
     break_glass: Annotated[
-        str | None, typer.Option(metavar="REASON", help="Let the erasure begin without approvals, for this reason.")
+        str | None, typer.Option(metavar="REASON", help="Start the erasure without approvals, and record this reason.")
     ] = None,
     namespace: Namespace = None,
     context: Context = None,
@@ -379,13 +420,18 @@ def restore(
     topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the deleted Topic, or of its topic in Kafka.")],
     output: Annotated[
         ManifestFormat | None,
-        typer.Option("--output", "-o", help="Change nothing, and print the Topic that restores it."),
+        typer.Option(
+            "--output", "-o", help="Only print the manifest of the Topic object that would restore the topic."
+        ),
     ] = None,
     timeout: Seconds = 120,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Bring a topic back from its deletion window: its Topic, records, settings, producers and groups' offsets."""
+    """Restore a deleted topic that is still in its deletion window.
+
+    This restores the Topic object, the records, the settings, the producers' access and the groups' offsets.
+    """
     from sluice.cli.topic_restore import run_restore
 
     raise typer.Exit(run_restore(topic, output.value if output else None, timeout, namespace, context))
@@ -398,10 +444,10 @@ def verify(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Have the operator read all committed records: versions of the schema, writers, and keys in two partitions.
+    """Scan all committed records of a topic, and check their schema versions, producers and partitioning.
 
-    Exit code 0 if the topic is sound, and 1 if it has problems or can't be read. Exit code 3 if records are unread or
-    leave a question open, or if the operator reads on after --timeout.
+    The operator does the scan. The exit code is 0 if it finds no problem, and 1 if it finds a problem or can't read
+    the topic. It is 3 if the scan is incomplete or inconclusive, or is still running after --timeout.
     """
     from sluice.cli.topic_verify import run_verify
 
@@ -421,7 +467,7 @@ def snapshots(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """List the snapshots of a group's committed offsets, the newest last."""
+    """List the snapshots of a group's committed offsets, from oldest to newest."""
     from sluice.cli.group_snapshots import run_snapshots
 
     raise typer.Exit(run_snapshots(name, output.value if output else None, namespace, context))

@@ -22,16 +22,26 @@ _WITH_VALUE_SHORT: Final = ("-n", "-o")
 _ALONE: Final = ("-A", "--all-namespaces")
 
 _REMEDIES: Final = {
-    ("-A", "--all-namespaces"): "This command is about one object or cluster: name its namespace with -n.",
-    ("-n", "--namespace"): "This command takes namespaces without a flag.",
-    ("-o", "--output"): "This command prints text for people: kubectl get TYPE NAME -o yaml prints the object.",
-    ("-w", "--watch"): "Use it with status, list, show or timeline; topic tail -f and replay watch follow, too.",
+    ("-A", "--all-namespaces"): "This command works on one object or cluster. Specify its namespace with -n.",
+    ("-n", "--namespace"): "Pass the namespaces to this command as arguments, without a flag.",
+    (
+        "-o",
+        "--output",
+    ): "This command has no machine-readable output. To print the object, run kubectl get TYPE NAME -o yaml.",
+    (
+        "-w",
+        "--watch",
+    ): "This flag works with status, list, show and timeline. To follow a topic or a replay, use topic tail -f "
+    "or replay watch.",
     ("-f", "--filename", "--follow"): "Use kubectl apply -f FILE for manifests, and topic tail -f to follow records.",
     ("-l", "--selector"): "Use kubectl get TYPE -l LABEL=VALUE to find objects by label.",
-    ("--as", "--as-group"): "Set it for the user in the kubeconfig (as, as-groups).",
+    ("--as", "--as-group"): "To impersonate a user, set as and as-groups for the user in your kubeconfig.",
     ("--dry-run",): "Use --dry-run alone to see the plan, or -o yaml to print the manifest.",
     ("--from-beginning",): "Use --from Earliest.",
-    ("--bootstrap-server", "--brokers"): "Name the cluster with --cluster, or a client's configuration with --config.",
+    (
+        "--bootstrap-server",
+        "--brokers",
+    ): "Specify the cluster with --cluster, or a client configuration file with --config.",
 }
 _OTHER_NAMES: Final = {
     **dict.fromkeys(("--since", "--since-time", "--start", "--after"), "--from"),
@@ -217,7 +227,9 @@ def read_name(argument: str, text: str, flag: str | None = None) -> tuple[str | 
     if argument == "CLUSTER" and (refusal := describe_bad_name("MessagingCluster", name)):
         fail(refusal)
     if namespace is not None and flag not in (None, namespace):
-        raise typer.BadParameter(f"{text} is in namespace {namespace}, but -n names {flag}. Leave out one of the two.")
+        raise typer.BadParameter(
+            f"{text} is in namespace {namespace}, but -n specifies {flag}. Specify the namespace only once."
+        )
     return namespace or flag, name
 
 
@@ -226,7 +238,10 @@ _KUBECONFIG: Final = inspect.Parameter(
     inspect.Parameter.KEYWORD_ONLY,
     default=None,
     annotation=Annotated[
-        str | None, typer.Option("--kubeconfig", metavar="FILE", help="The kubeconfig; that of KUBECONFIG by default.")
+        str | None,
+        typer.Option(
+            "--kubeconfig", metavar="FILE", help="Path of the kubeconfig file. Defaults to the KUBECONFIG variable."
+        ),
     ],
 )
 _TYPED_KUBECONFIG: Final[ContextVar[str | None]] = ContextVar("kubeconfig", default=None)
@@ -279,7 +294,7 @@ def split_namespace(text: str) -> tuple[str | None, str]:
 def describe_bad_name(kind: str, name: str) -> str | None:
     """The reason that no object can have this name, with a similar name that works; None if it is valid."""
     if len(name) > _LONGEST:
-        return f"the name of a Kubernetes object has at most {_LONGEST} characters: choose a shorter one"
+        return f"the name of a Kubernetes object can't be longer than {_LONGEST} characters: choose a shorter name"
     if _NAME.fullmatch(name):
         return None
     similar = suggest_name(name)

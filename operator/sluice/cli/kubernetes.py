@@ -125,7 +125,8 @@ async def get_resource(
     if parsed.unknown:
         fields = ", ".join(f"spec.{field}" for field in parsed.unknown)
         typer.echo(
-            f"this version of the command doesn't know {fields}, so its output lacks them: upgrade the command",
+            f"this version of kubectl sluice doesn't support {fields}, so the output is incomplete: upgrade kubectl "
+            "sluice",
             err=True,
         )
     return parsed
@@ -158,9 +159,9 @@ async def wait_for_resource(
 async def _suggest_remedy(kube: Kube, missing: Key) -> str:
     """Advice for a user who has named an object that doesn't exist."""
     kind, namespace, name = missing
-    elsewhere = f"name another namespace with -n (kubectl get {KINDS[kind].plural}.sluice.dev -A lists them)"
+    elsewhere = f"specify another namespace with -n (kubectl get {KINDS[kind].plural}.sluice.dev -A lists them)"
     if kind == "MessagingCluster" and (used := await find_namesake(kube, missing)):
-        return f"the objects of namespace {namespace} use {used.namespace}/{name}, so name that cluster"
+        return f"the objects of namespace {namespace} use {used.namespace}/{name}, so specify that cluster"
     if kind != "ConsumerGroup":
         return elsewhere
     with suppress(ForbiddenError):  # the hint is optional
@@ -168,8 +169,8 @@ async def _suggest_remedy(kube: Kube, missing: Key) -> str:
             if other["spec"].get("groupId") == name:
                 return f"that is the groupId of ConsumerGroup {other['metadata']['name']}, so use that name"
     return (
-        f"if group {name} is only in Kafka, create a ConsumerGroup for it, or have kubectl sluice import CLUSTER write"
-        f" one; kubectl sluice group list shows the groups. Otherwise {elsewhere}"
+        f"if group {name} exists only in Kafka, create a ConsumerGroup object for it, or generate one with kubectl "
+        f"sluice import CLUSTER. To see the groups, run kubectl sluice group list. Otherwise {elsewhere}"
     )
 
 
@@ -193,10 +194,13 @@ async def require_namespace(kube: Kube, namespace: str) -> None:
     try:
         body = await kube.get("v1", "Namespace", None, namespace)
     except ForbiddenError:
-        typer.echo(f"you may not read namespace {namespace}, so Sluice can't tell whether it exists", err=True)
+        typer.echo(
+            f"you don't have permission to read namespace {namespace}, so Sluice can't check whether it exists",
+            err=True,
+        )
         return
     if body is None:
-        fail(f"namespace {namespace} doesn't exist: name another one (kubectl get namespaces)")
+        fail(f"namespace {namespace} doesn't exist: specify another one (kubectl get namespaces)")
 
 
 def new_request_token(reason: str = "") -> str:
@@ -221,12 +225,11 @@ def describe_cli_error(error: KubeError) -> str:
     if isinstance(error, AlreadyExistsError) and kind == "replayjobs":
         there = f" -n {resource[1]}" if (resource := _NAMESPACE.search(str(error))) else ""
         return (
-            f"ReplayJob {name} exists already: choose another name, or delete it first"
-            f" (kubectl delete replayjob.sluice.dev {name}{there}). To run a replay again that was completed or"
-            " cancelled, add another --run-id, too"
+            f"ReplayJob {name} already exists: choose another name, or delete it first (kubectl delete "
+            f"replayjob.sluice.dev {name}{there}). To repeat a completed or cancelled replay, also set a new --run-id"
         )
     if isinstance(error, NotFoundError) and kind == "namespaces":
-        return f"namespace {name} doesn't exist: name another one with -n"
+        return f"namespace {name} doesn't exist: specify another one with -n"
     message = str(error.body.get("message") or error)
     if failed := WEBHOOK_NOT_REACHED.search(message):
         return (

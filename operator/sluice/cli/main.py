@@ -19,13 +19,13 @@ from sluice.cli.quick_start import narrow_commands, prepare_quick_start
 _HELP = """Sluice: a Kubernetes operator for Apache Kafka with bounded, exactly-once, audited replay.
 
 \b
-Something went wrong? After "kubectl sluice":
-  status                        what is in trouble (dashboard: in a browser)
-  topic timeline TOPIC          when records came, and where groups are
-  topic search TOPIC --from 9h  find them, and the command that replays them
-  replay create JOB ...         copy these records, each once
-  group rewind GROUP --to 9h    or have a group read everything since then
-  group redrive GROUP           or send its dead letters back
+During an incident, run "kubectl sluice" with one of these commands:
+  status                        show problems (or run dashboard for a browser)
+  topic timeline TOPIC          show when records arrived, and groups' offsets
+  topic search TOPIC --from 9h  find records, and print a command to replay them
+  replay create JOB ...         copy records to a topic exactly once
+  group rewind GROUP --to 9h    make a group read the last nine hours again
+  group redrive GROUP           send a group's dead letters back
 """
 _IN_CONTAINERS: Final = frozenset({"operator", "replay-worker", "archive-worker", "archive-maintenance"})
 
@@ -47,8 +47,8 @@ app = SluiceProgram(
     name="sluice",
     callback=lambda: None,  # so that it stays a group when it is narrowed to one command
     cls=KubectlGroup,
-    epilog="-n, --context and --kubeconfig may stand before the command or after it, as with kubectl. An object is"
-    " NAME, or NAMESPACE/NAME.",
+    epilog="-n, --context and --kubeconfig can come before or after the command, as with kubectl. Specify an object "
+    "as NAME or NAMESPACE/NAME.",
     context_settings={"help_option_names": ["-h", "--help"]},
     help=_HELP,
     no_args_is_help=True,

@@ -31,14 +31,22 @@ def parse_seconds(given: str | int) -> int:
 
 
 Seconds = Annotated[
-    int, typer.Option(parser=parse_seconds, metavar="DURATION", help="How long to wait for the result: 2m, or seconds.")
+    int,
+    typer.Option(
+        parser=parse_seconds,
+        metavar="DURATION",
+        help="How long to wait for the result, as a duration such as 2m or in seconds.",
+    ),
 ]
 Namespace = Annotated[
-    str | None, typer.Option("--namespace", "-n", help="Namespace. Default: that of the kubeconfig's context.")
+    str | None,
+    typer.Option("--namespace", "-n", help="Namespace to use. Defaults to the namespace of the kubeconfig context."),
 ]
-Context = Annotated[str | None, typer.Option("--context", help="Context of the kubeconfig.")]
-Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="All namespaces.")]
-ClusterName = Annotated[str, typer.Argument(metavar="CLUSTER", help="The MessagingCluster: NAME, or NAMESPACE/NAME.")]
+Context = Annotated[str | None, typer.Option("--context", help="Name of the kubeconfig context to use.")]
+Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Include objects from all namespaces.")]
+ClusterName = Annotated[
+    str, typer.Argument(metavar="CLUSTER", help="Name of the MessagingCluster, as NAME or NAMESPACE/NAME.")
+]
 
 
 class ManifestFormat(StrEnum):
@@ -51,10 +59,12 @@ class ManifestFormat(StrEnum):
 Output = Annotated[ManifestFormat | None, typer.Option("--output", "-o", help="Print in a machine-readable format.")]
 StreamOutput = Annotated[
     ManifestFormat | None,
-    typer.Option("--output", "-o", help="json is the same as --json; yaml prints a document for each entry."),
+    typer.Option(
+        "--output", "-o", help="Output format. json is the same as --json, and yaml prints one document for each entry."
+    ),
 ]
 ManifestOutput = Annotated[
-    ManifestFormat | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
+    ManifestFormat | None, typer.Option("--output", "-o", help="Print the manifest instead of creating the object.")
 ]
 
 

@@ -12,6 +12,7 @@ from typing import Final
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Body, Key, clusters_of, key_of, ready_condition
 from sluice.api.reasons import Reason
+from sluice.api.storage_status import Room
 from sluice.browse.access import KafkaAction, KafkaNeed, open_session
 from sluice.browse.listings_groups import read_group_rows
 from sluice.browse.listings_sources import ListingSources, index_by_kafka_name
@@ -36,6 +37,7 @@ LAG_SECONDS: Final = 5.0
 """Time that Kafka has to tell the lag of all groups."""
 _SESSIONS_AT_ONCE: Final = 8
 _WATCH_SECONDS: Final = 5.0
+_DISK_STATES: Final = {Room.ENOUGH: "enough free space", Room.FILLING: "filling up", Room.LOW: "low on space"}
 
 
 def run_status(
@@ -56,14 +58,20 @@ def run_status(
 async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Printout:
     where = "anywhere" if scope is None else f"in namespace {scope}"
     bodies, hidden = await _list_objects(kube, scope)
-    notes = [f"You may not list {', '.join(hidden)} {where}, so these objects are missing."] if hidden else []
+    notes = (
+        [f"You don't have permission to list {', '.join(hidden)} {where}, so these objects aren't shown."]
+        if hidden
+        else []
+    )
     running = [body for body in bodies if not is_finished(body)]
     code = 0 if not hidden and all(ready_condition(body).get("status") == "True" for body in running) else 1
     if output is not None:
         items = [_without_managed_fields(body) for body in bodies]
         return Printout(format_output({"apiVersion": "v1", "kind": "List", "items": items}, output), notes, code)
     if not bodies:
-        return Printout(f"no object of Sluice {where}" + " that you may list" * bool(hidden), notes, code)
+        return Printout(
+            f"no Sluice objects found {where}" + " that you have permission to list" * bool(hidden), notes, code
+        )
     notes += _note_running_replays(running)
     listings = await _read_lags(kube, [body for body in bodies if body["kind"] == "ConsumerGroup"])
     finished = format_objects([body for body in bodies if is_finished(body)], with_namespace=scope is None)
@@ -86,7 +94,7 @@ def _note_running_replays(bodies: Sequence[Body]) -> list[str]:
         and not (body["status"].get("progress") or {}).get("outage")
     ]
     why = "a ReplayJob becomes ready when it completes, and until then the exit code is 1"
-    return [f"{name_items('ReplayJob', names, 'are')} running without trouble: {why}"] if names else []
+    return [f"{name_items('ReplayJob', names, 'are')} running normally: {why}"] if names else []
 
 
 def format_objects(bodies: Sequence[Body], *, with_namespace: bool) -> str:
@@ -116,7 +124,9 @@ async def _format_clusters(kube: Kube, bodies: Sequence[Body]) -> list[str]:
         try:
             body = own.get(key) or await kube.get(API_VERSION, *key)
         except ForbiddenError:
-            sections.append(format_fields([("Cluster", f"{key.namespace}/{key.name}, which you may not read")]))
+            sections.append(
+                format_fields([("Cluster", f"{key.namespace}/{key.name}, which you don't have permission to read")])
+            )
             continue
         if body is not None:  # otherwise its objects say that it is missing
             summary = summarise_cluster(body, datetime.now(UTC), await _read_ca_expiry(kube, body))
@@ -152,7 +162,7 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
             f"{n.name}: {'ready' if n.ready else 'not ready'}, {' and '.join(n.roles) or 'leaving'}" for n in nodes
         ],
         "Disks": [
-            f"{n.name}: {n.disk.size}, room is {n.disk.room.lower()} ({n.disk.used} used when that was found)"
+            f"{n.name}: {n.disk.size}, {_DISK_STATES[n.disk.room]} ({n.disk.used} used when this was first reported)"
             for n in nodes
             if n.disk
         ],
@@ -186,11 +196,15 @@ async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
                 return await read(session, namespace, cluster)
         except TimeoutError:
             cause = (
-                f"{cluster} didn't answer within {format_duration(LAG_SECONDS)}. kubectl sluice group list waits longer"
+                f"{cluster} didn't answer within {format_duration(LAG_SECONDS)}. Try kubectl sluice group list, which "
+                "waits longer"
             )
         except (BrowseError, KafkaError, KubeError) as error:
-            cause = str(error).split(", or name one with --user")[0]  # a flag that this command lacks
-        note = f"The lag is unknown: {cause}. With kubectl sluice group show GROUP, the operator measures one group."
+            cause = str(error).split(", or specify one with --user")[0]  # a flag that this command lacks
+        note = (
+            f"The lag is unknown: {cause}. To have the operator measure the lag of one group, run kubectl sluice "
+            "group show GROUP."
+        )
         return replace(await read(None, namespace, cluster), notes=(note,))
 
     return await asyncio.gather(*(try_kafka(*place) for place in places))

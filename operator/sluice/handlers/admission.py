@@ -67,8 +67,8 @@ async def require_verb(
     attributes = ReviewedAction(verb, GROUP, plural, metadata["namespace"], metadata.get("name", ""))
     if not await is_allowed(kube, userinfo, attributes):
         raise kopf.AdmissionError(
-            f"{userinfo.get('username')} may not {verb} {plural} in namespace {metadata['namespace']}: that needs"
-            f" a role there with the verb {verb} on {plural} of {GROUP}",
+            f"{userinfo.get('username')} may not {verb} {plural} in namespace {metadata['namespace']}: this requires "
+            f"a role in that namespace with the verb {verb} on {plural} of {GROUP}",
             code=FORBIDDEN,
         )
 

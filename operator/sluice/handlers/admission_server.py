@@ -105,7 +105,7 @@ async def _answer_validation(memo: Any, review: Mapping[str, Any]) -> dict[str, 
     except kopf.AdmissionError as error:
         response |= {"allowed": False, "status": {"message": str(error), "code": error.code or _FAILED}}
     except Exception as error:  # noqa: BLE001 - whatever it is, the API server is answered
-        _LOG.exception("an object couldn't be judged")
+        _LOG.exception("an object couldn't be validated")
         why = f"Sluice failed to validate this object ({type(error).__name__}); the operator's log has details"
         response |= {"allowed": False, "status": {"message": why, "code": _FAILED}}
     if warnings:
@@ -151,5 +151,5 @@ async def note_deletion(memo: Any, request: Mapping[str, Any]) -> list[str]:
         await memo.operator.own.patch(API_VERSION, key.kind, key.namespace, key.name, patch, subresource="status")
     except KubeError as error:
         _LOG.warning("%s: its deletion by %s isn't recorded: %s", key, user, error)
-        return [f"the audit log won't name who deleted {key}: {error}"]
+        return [f"the audit log won't record who deleted {key}: {error}"]
     return []

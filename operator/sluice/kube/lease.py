@@ -133,7 +133,7 @@ class Elector:
             try:
                 await self._write({"renewTime": _now()})
             except (ConflictError, NotFoundError):
-                _LOG.info("Lease %s/%s has changed under its holder", self._namespace, self._name)
+                _LOG.info("Lease %s/%s was modified while this replica held it", self._namespace, self._name)
             else:
                 self._renewed = started
                 return

@@ -28,9 +28,9 @@ async def find_namespace_problem(kube: Kube, namespace: str) -> NamespaceProblem
         await kube.listing(API_VERSION, "MessagingCluster", namespace)
     except ForbiddenError as error:
         if space is not None and "deletionTimestamp" in space["metadata"]:
-            return NamespaceProblem("it is being deleted, and the operator's Role in it is gone already")
+            return NamespaceProblem("it is being deleted, and the operator's Role in it has already been removed")
         return NamespaceProblem(
-            f"the operator has no rights in it; `helm upgrade` creates the operator's Role there ({error})"
+            f"the operator has no permissions in it; `helm upgrade` creates the operator's Role there ({error})"
         )
     except NotFoundError:
         pass  # the CRDs aren't installed yet; the operator waits for them elsewhere

@@ -105,8 +105,8 @@ def _why_mismatched(key: PrivateKeyTypes, pem: str) -> str:
         for other in others:
             if other.public_key() == key.public_key() != first.public_key():
                 return (
-                    f"the CA's key belongs to {other.subject.rfc4514_string()}, but the CA that signs is the first"
-                    f" certificate of the chain, {first.subject.rfc4514_string()}"
+                    f"the CA's key belongs to {other.subject.rfc4514_string()}, but it must belong to the first "
+                    f"certificate of the chain, which is {first.subject.rfc4514_string()}"
                 )
     return "the CA's key isn't the RSA or elliptic-curve key of its certificate"
 
@@ -182,7 +182,7 @@ def explain_bad_keystore(pair: KeyPair, now: datetime) -> str | None:
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return "can't be read"
     if "BEGIN PRIVATE KEY" not in pair.key_pem:
-        return "has a key that isn't in the format PKCS#8"
+        return "has a private key that isn't in PKCS#8 format"
     if certificate.public_key() != key.public_key():
         return "doesn't match its key"
     if not certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc:

@@ -53,7 +53,7 @@ async def _remove_from_object(kube: Kube, body: dict[str, Any]) -> bool:
             continue
         except NotFoundError:
             return False
-        _LOG.info("%s has no finalizer of the operator any more", key)
+        _LOG.info("removed the operator's finalizer from %s", key)
         return True
     return False
 

@@ -40,7 +40,7 @@ class Metrics:
         self.queue_depth = gauge("sluice_queue_depth", "Objects waiting to be reconciled.", ["kind"])
         self.reconcile_seconds = histogram(
             "sluice_reconcile_duration_seconds",
-            "Duration of a reconciliation (of a batch).",
+            "Duration of reconciling one batch of objects.",
             ["kind"],
             buckets=_BUCKETS,
         )
@@ -56,7 +56,8 @@ class Metrics:
         )
         self.object_ready = bulk_gauge(
             "sluice_object_ready",
-            "1 for each object whose condition Ready is True, else 0; with the condition's reason.",
+            "1 if the object's Ready condition is True, and 0 otherwise. The reason label contains the condition's "
+            "reason.",
             ["kind", "namespace", "name", "reason"],
         )
         self.condition_failing = bulk_gauge(
@@ -67,7 +68,7 @@ class Metrics:
         )
         self.certificate_end = gauge(
             "sluice_certificate_not_after_timestamp_seconds",
-            "When the first of the certificates in a Secret of a cluster or a User expires.",
+            "Earliest expiry time of the certificates in a cluster's or a User's Secret.",
             ["kind", "namespace", "name", "secret"],
         )
         self.certificate_renewal = gauge(
@@ -77,23 +78,26 @@ class Metrics:
         )
         self.login_end = gauge(
             "sluice_user_former_login_end_timestamp_seconds",
-            "When `maxOverlap`, or the expiry of its certificate, ends a User's former login that clients still use.",
+            "Time at which a User's previous credentials, which clients still use, stop working because of "
+            "`maxOverlap` or an expiring certificate.",
             ["namespace", "name", "login"],
         )
         self.login_warning = gauge(
             "sluice_user_former_login_warning_timestamp_seconds",
-            "When Sluice begins to warn of that end: after half of the overlap, and at most seven days before the end.",
+            "Time at which Sluice starts to warn that a User's previous credentials will stop working. This is "
+            "halfway through the overlap, and at most seven days before its end.",
             ["namespace", "name", "login"],
         )
         self.kubernetes_requests = counter(
             "sluice_kubernetes_requests_total",
-            "Requests to the Kubernetes API, other than the LISTs and watches of kopf; code 0: no answer.",
+            "Requests to the Kubernetes API, other than the LISTs and watches of kopf. Code 0 means that there was "
+            "no response.",
             ["verb", "kind", "code"],
         )
         self.kafka_requests = counter("sluice_kafka_requests_total", "Requests to Kafka, by type.", ["type"])
         self.registry_requests = counter(
             "sluice_schema_registry_requests_total",
-            "Requests to schema registries; code 0: no answer.",
+            "Requests to schema registries. Code 0 means that there was no response.",
             ["method", "code"],
         )
         self.schema_version = gauge(
@@ -103,35 +107,36 @@ class Metrics:
         )
         self.fencings = counter(
             "sluice_last_wills_total",
-            "Kafka nodes whose containers were killed, by the result of fencing them: fenced (other replicas "
-            "lead), late (the node had come back), resigned (a controller that was no broker), left (the "
-            "cluster is paused, or has no other controller), failed.",
+            "Kafka nodes whose containers were killed, by the result of fencing them: fenced (other replicas lead), "
+            "late (the node had already restarted), resigned (the node was only a controller), left (the cluster is "
+            "paused, or has no other controller), or failed.",
             ["outcome"],
         )
-        self.leader = gauge("sluice_leader", "1 in the replica of the operator that leads.")
+        self.leader = gauge("sluice_leader", "1 if this operator replica is the leader.")
         self.left_out = gauge(
             "sluice_namespaces_left_out",
-            "1 for each namespace that should be watched, but doesn't exist or is closed to the operator.",
+            "1 for each namespace that should be watched, but doesn't exist or isn't accessible to the operator.",
             ["namespace"],
         )
         self.group_lag_records = bulk_gauge(
             "sluice_consumer_group_lag_records",
-            "Offsets from the next record that the group can read to the end of the partition.",
+            "Number of offsets between the next record that the group can read and the end of the partition.",
             [*_OF_GROUP, "topic", "partition"],
         )
         self.group_lag_seconds = bulk_gauge(
             "sluice_consumer_group_lag_seconds",
-            "Time for which the oldest record that isn't consumed has been waiting.",
+            "Age of the oldest record that the group hasn't consumed.",
             [*_OF_GROUP, "topic", "partition"],
         )
         self.group_burn_rate = bulk_gauge(
             "sluice_consumer_group_error_budget_burn_rate",
-            "How fast a group uses its error budget in a window (5m, 30m, 1h, 6h); at 1 it lasts exactly 30 days.",
+            "How fast a group uses its error budget in a window (5m, 30m, 1h, 6h). At a rate of 1, the budget lasts "
+            "exactly 30 days.",
             [*_OF_GROUP, "window"],
         )
         self.group_budget_left = bulk_gauge(
             "sluice_consumer_group_error_budget_left_ratio",
-            "Share of a group's error budget that the last 30 days have left; negative if it is overdrawn.",
+            "Share of a group's 30-day error budget that remains. It is negative if the budget is exceeded.",
             _OF_GROUP,
         )
         self.group_last_snapshot = bulk_gauge(
@@ -156,8 +161,8 @@ class Metrics:
         )
         self.topic_sampled = bulk_gauge(
             "sluice_topic_sampled_records",
-            "Records in the last sample of a Topic with `delivery` or `partitioner`, by the kind of their writer: Plain"
-            " (without idempotence), Idempotent, Transactional.",
+            "Records in the last sample of a Topic with `delivery` or `partitioner`, by the kind of producer that "
+            "wrote them: Plain (without idempotence), Idempotent, Transactional.",
             ["namespace", "name", "writer"],
         )
         self.topic_misplaced = bulk_gauge(
@@ -167,41 +172,39 @@ class Metrics:
         )
         self.follower_lag = gauge(
             "sluice_replication_lag_records",
-            "Records by which a broker's follower replicas of a topic are behind their leaders, in the partition that"
-            " is furthest behind. Only topics that lag have a series: on each broker the 100 that lag most.",
+            "Largest lag, in records, of a broker's follower replicas of a topic. On each broker, only the 100 "
+            "topics with the most lag have a series, and topics without lag have none.",
             ["namespace", "cluster", "broker", "topic"],
         )
         self.user_slowed = gauge(
             "sluice_user_slowed_bytes_per_second",
-            "Limit on each broker of a User that is slowed by backpressure, for each ConsumerGroup that slows it.",
+            "Produce quota per broker that backpressure sets for a User. There is one series for each ConsumerGroup "
+            "that slows the User.",
             ["namespace", "cluster", "user", "group_namespace", "group"],
         )
-        self.disk_size = gauge(
-            "sluice_disk_size_bytes", "Size of the volume that a broker's log folder is on.", _OF_BROKER
-        )
-        self.disk_free = gauge(
-            "sluice_disk_free_bytes", "Free space of the volume that a broker's log folder is on.", _OF_BROKER
-        )
+        self.disk_size = gauge("sluice_disk_size_bytes", "Size of a broker's data volume.", _OF_BROKER)
+        self.disk_free = gauge("sluice_disk_free_bytes", "Free space on a broker's data volume.", _OF_BROKER)
         self.stray_bytes = gauge(
             "sluice_stray_bytes",
-            "Records in a broker's stray folders: replicas that were moved away or deleted while the broker was down.",
+            "Size of a broker's stray directories, which contain replicas that were moved or deleted while the "
+            "broker was down.",
             _OF_BROKER,
         )
         self.leaders_astray = gauge(
             "sluice_leaders_astray",
-            "Partitions that a broker should lead, because it is their preferred leader, and doesn't.",
+            "Partitions for which a broker is the preferred leader, but not the current leader.",
             _OF_BROKER,
         )
         self.replicas_to_move = gauge(
             "sluice_replicas_to_move",
-            "Replicas that Sluice is moving to other brokers, or still has to: off brokers that are removed or"
-            " lost, back to brokers that return, to new brokers, and replicas that a Topic asks for in addition.",
+            "Replicas that Sluice is moving, or still has to move. This includes moves off removed or lost brokers, "
+            "moves to new or returning brokers, and replicas that are added to a Topic.",
             ["namespace", "cluster"],
         )
         self.roll_progress = gauge(
             "sluice_roll_progress_timestamp_seconds",
-            "When a rolling restart or an upgrade last made progress: a node was restarted, a soak was running, or a"
-            " broker was recovering its logs.",
+            "When a rolling restart or an upgrade last made progress: a node was restarted, the canary was being "
+            "observed, or a broker was recovering its logs.",
             ["namespace", "cluster"],
         )
         self.partitions_on_too_few_racks = gauge(
@@ -212,7 +215,7 @@ class Metrics:
         )
         self.replay_offsets = gauge("sluice_replay_offsets", "Offsets in the range of a replay.", ["namespace", "name"])
         self.replay_offsets_done = gauge(
-            "sluice_replay_offsets_done", "Offsets that a replay has passed.", ["namespace", "name"]
+            "sluice_replay_offsets_done", "Offsets that a replay has processed.", ["namespace", "name"]
         )
         self.replay_records = gauge(
             "sluice_replay_records", "Records that a replay has written.", ["namespace", "name"]
@@ -222,22 +225,24 @@ class Metrics:
         )
         self.replay_positions_moved = gauge(
             "sluice_replay_positions_moved",
-            "Positions of a group that a Rewind has moved; 0 once it is undone.",
+            "Committed offsets of a group that a Rewind has changed. It is 0 after the Rewind is undone.",
             ["namespace", "name"],
         )
         self.archive_restore_point = gauge(
             "sluice_archive_restore_point_timestamp_seconds",
-            "Time of an Archive's newest restore point. A disaster would cost what came after it.",
+            "Time of an Archive's newest restore point. Records after this time can't be restored yet.",
             ["namespace", "name"],
         )
         self.archive_key_rotation = gauge(
             "sluice_archive_key_rotation_timestamp_seconds",
-            "Time at which an Archive's root key in Vault or OpenBao last got a new version. Earlier backups lack it.",
+            "Time at which an Archive's root key in Vault or OpenBao was last rotated. Backups of Vault from before "
+            "this time don't contain the new key version.",
             ["namespace", "name"],
         )
         self.archive_late_after = gauge(
             "sluice_archive_late_after_seconds",
-            "An Archive's spec.lateAfter: the age from which its newest restore point is late.",
+            "Value of an Archive's spec.lateAfter field. The Archive is behind if its newest restore point is older "
+            "than this.",
             ["namespace", "name"],
         )
         self.glass_broken = ObjectCounter(
@@ -350,7 +355,7 @@ class ProbeMetrics:
         )
         self.commit = histogram(
             "sluice_probe_commit_seconds",
-            "Time until this broker has committed a position of a group that it coordinates.",
+            "Time until this broker has committed an offset for a group that it coordinates.",
         )
         self.end_to_end = histogram(
             "sluice_probe_end_to_end_seconds",
@@ -358,8 +363,8 @@ class ProbeMetrics:
         )
         self.errors = Counter(
             "sluice_probe_errors_total",
-            "Failures of the probe. Operations: topic (its topic can't be made or seen), leader (the broker doesn't"
-            " lead its partition), produce, end_to_end, commit, internal (a fault of the probe itself).",
+            "Failures of the probe. Operations: topic (the probe's topic can't be created or described), leader (the "
+            "broker doesn't lead its partition), produce, end_to_end, commit, internal (a fault of the probe itself).",
             [*_OF_BROKER, "operation"],
             registry=registry,
         )

@@ -74,7 +74,7 @@ def sum_metrics(page: str) -> dict[str, float]:
                 if not sample.labels.get("gc", "").endswith(_CONCURRENT):
                     totals[sample.name] = totals.get(sample.name, 0.0) + sample.value
     except ValueError as error:
-        raise FetchError(f"what it serves can't be read as metrics: {error}") from error
+        raise FetchError(f"its response can't be parsed as metrics: {error}") from error
     return totals
 
 

@@ -26,7 +26,7 @@ class PrometheusClient:
         try:
             trusted = ssl.create_default_context(cadata=ca_pem) if ca_pem else True
         except (ssl.SSLError, ValueError) as error:
-            raise FetchError("the certificates to trust can't be read: PEM is expected") from error
+            raise FetchError("the CA certificates can't be read: they must be in PEM format") from error
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(ssl=trusted), timeout=aiohttp.ClientTimeout(total=_SECONDS)
         )
@@ -52,7 +52,7 @@ class PrometheusClient:
                 raise FetchError(f"it refuses the query: {str(answer.get('error'))[:300]}")
             return _values(answer["data"])
         except (orjson.JSONDecodeError, LookupError, TypeError) as error:
-            raise FetchError(f"the server that answers isn't a Prometheus (status {status})") from error
+            raise FetchError(f"the response doesn't come from a Prometheus server (status {status})") from error
 
 
 def _values(data: Any) -> list[float]:

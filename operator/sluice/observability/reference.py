@@ -39,12 +39,13 @@ def metrics_page() -> str:
     lines = [
         "# Metrics",
         "",
-        "Each replica of the operator serves them at `/metrics`, port 8080. How to scrape them, what brokers serve,",
-        "and what to alert on: [monitoring](../guides/monitoring.md).",
+        "Each operator replica serves these metrics at `/metrics` on port 8080. To learn how to scrape them, which "
+        "metrics",
+        "the brokers serve, and which alerts are included, see [Monitoring](../guides/monitoring.md).",
         "",
         "A histogram's series are `<name>_bucket` (with the label `le`), `<name>_sum` and `<name>_count`.",
         "",
-        "## Objects, and what they stand for",
+        "## Metrics about objects",
         "",
         (
             "Only the leading replica has these metrics. Series of deleted objects and brokers disappear, "
@@ -53,7 +54,7 @@ def metrics_page() -> str:
         "",
         *_table(metric for metric in all_metrics if _OF_OBJECTS in _labels(metric)),
         "",
-        "## The operator itself",
+        "## Metrics about the operator",
         "",
         *_table(metric for metric in all_metrics if _OF_OBJECTS not in _labels(metric)),
         "",

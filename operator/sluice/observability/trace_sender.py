@@ -38,7 +38,9 @@ class SpanSender:
             ValueError: a variable is wrong.
         """
         if not (read_otlp_option(variables, "ENDPOINT") or "").startswith(("http://", "https://")):
-            raise ValueError("OTEL_EXPORTER_OTLP_ENDPOINT is no URL. Set one such as http://collector.tracing:4318")
+            raise ValueError(
+                "OTEL_EXPORTER_OTLP_ENDPOINT is not a valid URL. Set it to a URL such as http://collector.tracing:4318"
+            )
         if (protocol := read_otlp_option(variables, "PROTOCOL") or _PROTOCOL) != _PROTOCOL:
             raise ValueError(
                 f"OTEL_EXPORTER_OTLP_PROTOCOL is {protocol}, but Sluice sends only {_PROTOCOL}. Remove the variable,"

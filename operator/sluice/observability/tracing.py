@@ -83,5 +83,5 @@ def open_span_sender(variables: Mapping[str, str], service: str) -> SpanSender |
     try:
         return SpanSender(variables, service)
     except (ValueError, RuntimeError, OSError) as error:
-        _LOG.error("no traces are sent, since the OTEL_ variables are wrong: %s", error)
+        _LOG.error("no traces are sent, because the OTEL_ variables are invalid: %s", error)
         return None

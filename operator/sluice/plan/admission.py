@@ -223,10 +223,9 @@ def _check_version(body: Body, spec: MessagingClusterSpec) -> Iterator[str]:
     formatted = (body.get("status") or {}).get("formatVersion")
     if formatted and version_key(spec.version) < version_key(formatted):
         yield (
-            f"spec.version can't go back to {spec.version}: an older Kafka can't read metadata of version "
-            f"{formatted}, which the cluster uses since it was formatted or its feature levels were "
-            f"finalized. Stay at {formatted} or above, or create another cluster with version {spec.version} "
-            "and copy the topics into it"
+            f"spec.version can't be downgraded to {spec.version}: the cluster was created with or finalized at "
+            f"metadata version {formatted}, which older Kafka versions can't read. Stay at {formatted} or above, or "
+            f"create another cluster with version {spec.version} and copy the topics into it"
         )
 
 
@@ -239,8 +238,8 @@ def _check_volume_sizes(old_body: Body | None, spec: MessagingClusterSpec) -> It
         has = before.get(pool.name, "0")
         if quantity_bytes(pool.storage.size) < quantity_bytes(has):
             yield (
-                f"storage.size {pool.storage.size} of node pool {pool.name} is smaller than its volumes ({has}), "
-                "and Kubernetes can't shrink volumes: add a pool with smaller ones"
+                f"storage.size {pool.storage.size} of node pool {pool.name} is smaller than its volumes ({has}), and "
+                "Kubernetes can't shrink volumes: add a node pool with smaller volumes instead"
             )
 
 

@@ -89,14 +89,20 @@ def find_unchecked_zones(body: Body, old: Body | None) -> Iterator[UncheckedRule
             continue
         keeps_zones = set(previous.get("zones") or [previous.get("rack")]) <= set(pool["zones"])
         if not keeps_zones or previous.get("rackTopologyKey") != pool.get("rackTopologyKey"):
-            why = f"zones of node pool {pool['name']} change: that is refused if one of its volumes is in another zone"
+            why = (
+                f"the zones of node pool {pool['name']} change, but its volumes weren't checked. The webhook refuses "
+                "this change if one of its volumes is in another zone"
+            )
             yield UncheckedRule(why, ("spec", "nodePools", number, "zones"))
 
 
 def find_unchecked_cluster_state(body: Body, old: Body, cluster: Cluster) -> Iterator[UncheckedRule]:
     """The changes of a MessagingCluster that `review_spec` compares with its status, or with DeletedTopics."""
     if body["spec"].get("version") != old["spec"].get("version"):
-        why = "spec.version changes: only the cluster's status says how far back it may go"
+        why = (
+            "spec.version changes, but the oldest version that the cluster can be downgraded to wasn't checked, "
+            "because it is in the cluster's status"
+        )
         yield UncheckedRule(why, ("spec", "version"))
     for name in sorted(find_removed_classes(old, cluster.spec)):
         why = (

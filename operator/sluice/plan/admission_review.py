@@ -64,7 +64,11 @@ def review_spec(
     warnings = []
     if dry_run and refusals:
         alone = list_refusals(body, old, ClusterView(former_cluster=view.former_cluster))
-        warnings += [f"{refusal}. A real apply is refused" for refusal in refusals if refusal not in alone]
+        warnings += [
+            f"{refusal}. Without --dry-run, this object would be refused"
+            for refusal in refusals
+            if refusal not in alone
+        ]
         refusals = alone
     if not refusals:
         warnings += sorted(known_conflicts(body) & known_conflicts(old))

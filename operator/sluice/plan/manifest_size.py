@@ -24,15 +24,15 @@ def warn_of_size(body: Body) -> str | None:
     size = _count_bytes(text) + 5 * len(re.findall("[<>&]", text))  # Go writes these as \u003c and so on
     if size > _MOST_OBJECT_BYTES:
         return (
-            f"it has {size:,} bytes, and Kubernetes usually stores at most {_MOST_OBJECT_BYTES:,}: remove the comments"
-            " from its schemas, or keep their earlier versions in a registry"
+            f"the object's size is {size:,} bytes, and Kubernetes usually stores at most {_MOST_OBJECT_BYTES:,}: "
+            "remove the comments from its schemas, or keep their earlier versions in a registry"
         )
     size += len(_LAST_APPLIED) + sum(_count_bytes(name + (value or "")) for name, value in annotations.items())
     if size > _MOST_ANNOTATION_BYTES:
         return (
-            f"kubectl apply would fail, because it copies the object into an annotation: that takes {size:,} bytes,"
-            f" and {_MOST_ANNOTATION_BYTES:,} are allowed. Use kubectl apply --server-side, or ServerSideApply=true in"
-            " Argo CD"
+            f"kubectl apply would fail, because it copies the object into an annotation: the copy needs {size:,} "
+            f"bytes, but only {_MOST_ANNOTATION_BYTES:,} are allowed. Use kubectl apply --server-side, or "
+            "ServerSideApply=true in Argo CD"
         )
     return None
 

@@ -49,8 +49,8 @@ def describe_name_conflict(kind: str, name: str, owner: Key) -> str:
     """The message of an object that claims the name of another one."""
     noun = KINDS[kind].noun
     return (
-        f"{noun} {name} belongs to {owner}, which had it first: delete one of the two, or create one with another"
-        f" spec.{_NAMED_BY[kind]}"
+        f"{noun} {name} belongs to {owner}, which claimed it first: delete one of the two objects, or use a different "
+        f"spec.{_NAMED_BY[kind]}"
     )
 
 

@@ -113,7 +113,7 @@ def _check_config(mistakes: SpecMistakes, spec: Part, accepted: Iterable[Part], 
     version = _find_known_version(cluster)
     for fault in find_faults(config, version):
         is_certain = version is not None or fault.everywhere
-        doubt = "" if is_certain else ". Ignore this if your Kafka takes it"
+        doubt = "" if is_certain else ". Ignore this warning if your Kafka cluster accepts the setting"
         is_new = (fault.name, config[fault.name]) not in stored
         mistakes.add(f"spec.config: {fault.sentence}{doubt}", refuses=is_certain and is_new)
     mistakes.warnings += [f"spec.config: {sentence}" for sentence in find_doubtful_limits(config)]
@@ -220,7 +220,7 @@ def times_without_zone(part: object, path: str = "spec") -> Iterator[str]:
             if isinstance(time, str) and (found := _WITHOUT_ZONE.fullmatch(time)):
                 whole = f"{found[1]}T{found[2] or '00:00'}{found[3] or ':00'}"
                 yield (
-                    f"{path}.{name}.time {time} doesn't say its time zone: set {whole}Z for UTC, or add an offset,"
-                    f" as in {whole}+01:00"
+                    f"{path}.{name}.time {time} has no time zone: set {whole}Z for UTC, or add an offset, as in "
+                    f"{whole}+01:00"
                 )
             yield from times_without_zone(value, f"{path}.{name}")

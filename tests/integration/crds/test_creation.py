@@ -62,7 +62,7 @@ REFUSED: list[tuple[str, str, Any, str]] = [
     ("Topic", "config.min\\.insync\\.replicas", "4", "min.insync.replicas is above replicas"),
     ("Topic", "config.min\\.insync\\.replicas", "two", "must be a whole number, at least 1"),
     ("Topic", "config.min\\.insync\\.replicas", "0", "must be a whole number, at least 1"),
-    ("Topic", "config.", "x", "config has an empty key"),
+    ("Topic", "config.", "x", "config contains an empty key"),
     (
         "Topic",
         "allowShorterRetention",
@@ -75,10 +75,10 @@ REFUSED: list[tuple[str, str, Any, str]] = [
         {"retention.ms": "1"},
         "allowShorterRetention accepts only the keys log.retention",
     ),
-    ("Topic", "config.retention ms", "1", "config has a key with a character that no Kafka configuration has"),
-    ("MessagingCluster", "config.super\\.users ", "User:me", "config has a key with a character"),
-    ("MessagingCluster", "config.x\nauthorizer\\.class\\.name", "", "config has a key with a character"),
-    ("MessagingCluster", "config.log\\.retention\\.ms\n", "1", "config has a key with a character"),
+    ("Topic", "config.retention ms", "1", "a key in config contains a character that is not valid"),
+    ("MessagingCluster", "config.super\\.users ", "User:me", "a key in config contains a character"),
+    ("MessagingCluster", "config.x\nauthorizer\\.class\\.name", "", "a key in config contains a character"),
+    ("MessagingCluster", "config.log\\.retention\\.ms\n", "1", "a key in config contains a character"),
     ("MessagingCluster", "config.allow\\.everyone\\.if\\.no\\.acl\\.found", "true", "the operator owns"),
     ("MessagingCluster", "config.unclean\\.leader\\.election\\.enable", "true", "use failover.uncleanElection"),
     (

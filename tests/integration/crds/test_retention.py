@@ -28,8 +28,8 @@ def test_classes_are_let_in(api: Api, of: dict[str, Any]) -> None:
 @pytest.mark.parametrize(
     ("of", "sentence"),
     [
-        ({"keep": "7 days"}, "a duration has to be numbers with units, such as 7d"),
-        ({"keep": "7d", "atLeast": "a week"}, "a duration has to be numbers with units, such as 7d"),
+        ({"keep": "7 days"}, "a duration must consist of numbers with units, such as 7d"),
+        ({"keep": "7d", "atLeast": "a week"}, "a duration must consist of numbers with units, such as 7d"),
         ({"keep": "0d"}, "keep has to be above zero"),
         ({"keep": "7d", "atLeast": "8d"}, "atLeast has to be below keep"),
         ({"keep": "7d", "atLeast": "168h"}, "atLeast has to be below keep"),
@@ -69,7 +69,7 @@ def test_a_topic_names_its_class(api: Api) -> None:
 @pytest.mark.parametrize(
     ("wrong", "sentence"),
     [
-        ({"atMost": "2 weeks"}, "a duration has to be numbers with units, such as 7d"),
+        ({"atMost": "2 weeks"}, "a duration must consist of numbers with units, such as 7d"),
         ({"whileDiskBelow": "0.8"}, "whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%"),
         ({"whileDiskBelow": "100%"}, "whileDiskBelow has to be a whole percentage"),
         ({"groups": []}, "should have at least 1 items"),

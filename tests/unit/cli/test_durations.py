@@ -48,5 +48,5 @@ def test_a_printed_duration_has_two_units_at_most_and_can_be_pasted_into_an_opti
 
 
 def test_an_option_refuses_a_point_that_may_separate_thousands() -> None:
-    with pytest.raises(typer.BadParameter, match=r"set 1800s or 1\.8s"):
+    with pytest.raises(typer.BadParameter, match=r"Set 1800s or 1\.8s"):
         parse_seconds("1.800s")

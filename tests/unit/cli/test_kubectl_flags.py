@@ -79,10 +79,10 @@ def test_what_the_demo_says_to_try_is_understood(asked: Asked, line: str) -> Non
 @pytest.mark.parametrize(
     ("command", "remedy"),
     [
-        ("doctor -A", "name its namespace with -n"),
-        ("let-go -n shop orders", "takes namespaces without a flag"),
+        ("doctor -A", "Specify its namespace with -n"),
+        ("let-go -n shop orders", "as arguments, without a flag"),
         ("audit --json -o yaml", "either --json or -o yaml"),
-        ("doctor team/demo -n shop", "team/demo is in namespace team, but -n names shop"),
+        ("doctor team/demo -n shop", "team/demo is in namespace team, but -n specifies shop"),
         ("hold release case --yes", "add --reason"),
         ("replay watch february -o yaml", "kubectl get TYPE NAME -o yaml"),
         ("replay create february --cluster demo --dry-run=client", "Use --dry-run alone"),

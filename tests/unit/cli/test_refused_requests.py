@@ -20,14 +20,14 @@ def answer(code: int, message: str, reason: str = "", **details: Any) -> str:
 
 def test_a_name_that_is_taken_comes_with_the_ways_to_run_a_replay_again() -> None:
     told = answer(409, 'replayjobs.sluice.dev "again" already exists', "AlreadyExists", kind="replayjobs", name="again")
-    assert told.startswith("ReplayJob again exists already: choose another name, or delete it first")
+    assert told.startswith("ReplayJob again already exists: choose another name, or delete it first")
     assert "(kubectl delete replayjob.sluice.dev again -n shop)" in told
     assert "--run-id" in told
 
 
 def test_a_namespace_with_a_typo_is_said_to_be_missing() -> None:
     told = answer(404, 'namespaces "shpo" not found', "NotFound", kind="namespaces", name="shpo")
-    assert told == "namespace shpo doesn't exist: name another one with -n"
+    assert told == "namespace shpo doesn't exist: specify another one with -n"
 
 
 @pytest.mark.parametrize(

@@ -81,7 +81,11 @@ async def test_a_dry_run_is_only_warned_of_other_objects(world: World, edge: dis
     refusal = (await answer(edge, object=colliding))["status"]["message"]
     assert "collides" in refusal
     response = await answer(edge, object=colliding, dryRun=True)
-    assert response == {"uid": "1", "allowed": True, "warnings": [f"{refusal}. A real apply is refused"]}
+    assert response == {
+        "uid": "1",
+        "allowed": True,
+        "warnings": [f"{refusal}. Without --dry-run, this object would be refused"],
+    }
 
 
 async def test_a_dry_run_that_is_reviewed_twice_gets_each_warning_once(

@@ -62,9 +62,9 @@ async def test_values_are_those_of_each_series() -> None:
         ),
         (200, success("matrix", []), "the answer is a matrix"),
         (401, "Unauthorized", r"it requires a valid token \(status 401\)"),
-        (302, "elsewhere", r"the server that answers isn't a Prometheus \(status 302\)"),
-        (200, {"hello": "world"}, "the server that answers isn't a Prometheus"),
-        (200, [], "the server that answers isn't a Prometheus"),
+        (302, "elsewhere", r"the response doesn't come from a Prometheus server \(status 302\)"),
+        (200, {"hello": "world"}, "the response doesn't come from a Prometheus server"),
+        (200, [], "the response doesn't come from a Prometheus server"),
     ],
 )
 async def test_what_is_no_answer_says_why(status: int, body: Any, why: str) -> None:
@@ -74,5 +74,5 @@ async def test_what_is_no_answer_says_why(status: int, body: Any, why: str) -> N
 
 
 async def test_certificates_that_are_none_are_said() -> None:
-    with pytest.raises(FetchError, match="PEM is expected"):
+    with pytest.raises(FetchError, match="must be in PEM format"):
         PrometheusClient("https://127.0.0.1", ca_pem="no certificate")

@@ -42,7 +42,7 @@ def test_a_row_tells_type_labels_and_help() -> None:
 
 
 def test_what_is_told_of_objects_stands_apart_since_only_the_leader_tells_it() -> None:
-    of_objects, _, of_itself = metrics_page().partition("## The operator itself")
+    of_objects, _, of_itself = metrics_page().partition("## Metrics about the operator")
     assert "sluice_probe_errors_total" in of_objects
     assert "sluice_replay_records" in of_objects
     assert "sluice_leader" in of_itself

@@ -47,7 +47,7 @@ def test_printed_settings_have_no_headers():
 @pytest.mark.parametrize(
     ("variables", "cause"),
     [
-        ({ENDPOINT: "collector:4317"}, "is no URL"),
+        ({ENDPOINT: "collector:4317"}, "is not a valid URL"),
         ({ENDPOINT: URL, "OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, "Sluice sends only http/protobuf"),
         ({ENDPOINT: URL, "OTEL_BSP_MAX_QUEUE_SIZE": "0"}, "max_queue_size"),
     ],

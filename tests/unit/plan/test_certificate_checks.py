@@ -149,7 +149,9 @@ def test_a_root_may_sign_if_the_cas_below_it_are_only_in_other_files() -> None:
 
 
 def test_a_ca_that_was_put_into_a_secret_with_the_key_of_its_root_is_refused_with_that_cause() -> None:
-    with pytest.raises(pki.AuthorityError, match=r"key belongs to CN=Root, but the CA that signs .* CN=Issuing"):
+    with pytest.raises(
+        pki.AuthorityError, match=r"key belongs to CN=Root, but it must belong to the first certificate .* CN=Issuing"
+    ):
         pki.issue_certificate(pki.KeyPair(pems(ISSUING), ROOT.files()["tls.key"]), "node", (), NOW)
 
 

@@ -145,11 +145,12 @@ def test_a_usual_retention_is_not_taken_for_seconds(value: object) -> None:
     [
         (
             make_body("MessagingCluster", nodePools=[POOL], retention={"classes": [{"name": "a", "keep": "8.760h"}]}),
-            "spec.retention.classes[a].keep: 8.760h counts as 8h45m36s, but its point may separate thousands: set 8760h"
+            "spec.retention.classes[a].keep: 8.760h is ambiguous: it would be read as 8h45m36s, but"
+            " the dot could also be a thousands separator. Set 8760h"
             " or 8.76h",
         ),
-        (make_body("Topic", deletionPolicy="Delete", deletionWindow="1.000h"), "set 1000h or 1h"),
-        (make_body("User", keys={"maxOverlap": "1.125h30m"}), "set 1125h30m or 1.1250h30m"),
+        (make_body("Topic", deletionPolicy="Delete", deletionWindow="1.000h"), "Set 1000h or 1h"),
+        (make_body("User", keys={"maxOverlap": "1.125h30m"}), "Set 1125h30m or 1.1250h30m"),
         (
             make_body("ReplayJob", source={"topic": "a", "range": {"from": {"ago": "2.160h"}}}, target={"topic": "b"}),
             "spec.source.range.from.ago: 2.160h",

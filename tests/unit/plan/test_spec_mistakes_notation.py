@@ -18,7 +18,7 @@ from sluice.plan.spec_mistakes import quote_settings, times_without_zone
 )
 def test_the_refusal_has_the_time_as_it_should_be_set(typed: str, whole: str) -> None:
     (refusal,) = times_without_zone({"source": {"range": {"from": {"time": typed}}}})
-    assert refusal.startswith(f"spec.source.range.from.time {typed} doesn't say its time zone: set {whole}Z for UTC")
+    assert refusal.startswith(f"spec.source.range.from.time {typed} has no time zone: set {whole}Z for UTC")
 
 
 def test_times_are_found_in_lists_snapshots_and_rewinds() -> None:

@@ -135,7 +135,7 @@ async def _patch(
     body = context.index.get(key)
     for tries_left in reversed(range(_TRIES)):
         if body is not None and body["metadata"]["uid"] != resource.uid:
-            raise ConflictError(409, "Conflict", f"{key} was deleted, and another object has its name now")
+            raise ConflictError(409, "Conflict", f"{key} was deleted, and a new object with the same name was created")
         status_patch = change((body or {}).get("status") or {})
         if body is not None and not status_patch:
             return False
@@ -181,7 +181,7 @@ async def write_paused(context: Context, resource: AnyResource, *, stopped: str 
     ``stopped`` describes how the object's work was stopped during the pause. ``Ready`` is False then, and Unknown once
     the work runs again.
     """
-    message = f"reconciliation is suspended by the annotation {PAUSED_ANNOTATION}: remove it to go on"
+    message = f"reconciliation is suspended by the annotation {PAUSED_ANNOTATION}: remove it to resume"
     old = {c.type: c for c in resource.status.conditions}
     before = old.pop(ConditionType.READY.value, None)
     for gone in (ConditionType.RECONCILING.value, ConditionType.STALLED.value):
@@ -197,7 +197,9 @@ async def write_paused(context: Context, resource: AnyResource, *, stopped: str 
     generation = before.observed_generation if before is not None else None
     paused = paused.model_copy(update={"last_transition_time": since, "observed_generation": generation})
     if ConditionType.LOCKED.value in old:  # An Archive's locks end while nobody extends them.
-        unknown = make_condition(ConditionType.LOCKED, None, Reason.PAUSED, f"locks may end, since {message}")
+        unknown = make_condition(
+            ConditionType.LOCKED, None, Reason.PAUSED, f"the object locks may expire, because {message}"
+        )
         (old[ConditionType.LOCKED.value],) = stamp_conditions(resource, context.clock(), [unknown])
     new = resource.status.model_copy(update={"conditions": [paused, *old.values()]})
     return await _write(context, resource, new)

@@ -75,9 +75,9 @@ async def finalize_resources(
 def _wait_for_writable_cluster(cluster: Key, key: Key) -> WaitingError:
     return WaitingError(
         Reason.READ_ONLY,
-        f"{cluster} is read-only, so Sluice can't put back the topic settings that this {key.kind} has changed. Set"
-        " spec.external.readOnly to false. Or remove this object's finalizer: then Kafka keeps these settings, and"
-        " any ACLs that deny access for it",
+        f"{cluster} is read-only, so Sluice can't revert the topic settings that this {key.kind} changed. Set "
+        "spec.external.readOnly to false. Alternatively, remove this object's finalizer, which leaves those settings "
+        "and any Deny ACLs of this object in Kafka",
     )
 
 
@@ -88,17 +88,19 @@ def _warn_of_leftovers(context: Context, cluster: Key, resource: ResourceT, *, r
         message = f"{cluster} {why}, so Sluice can't undo its changes in Kafka. {undo}"
     elif read_only:
         message = (
-            f"{cluster} is read-only (spec.external.readOnly), so nothing was removed in Kafka: what"
-            f" {resource.name} has there stays. To remove it, use Kafka's own tools"
+            f"{cluster} is read-only (spec.external.readOnly), so nothing was removed in Kafka. Everything that "
+            f"belongs to {resource.name} remains there until you remove it with Kafka's own tools"
         )
     else:
         message = (
-            f"{cluster} was deleted before this {resource.key.kind}, so nothing was removed in Kafka. If that Kafka"
-            f" still runs, or comes back with its volumes, it still has everything that belonged to {resource.name}. To"
-            f" remove that, apply both objects again, and delete the {resource.key.kind} first"
+            f"{cluster} was deleted before this {resource.key.kind}, so nothing was removed in Kafka. If that Kafka "
+            "cluster is still running, or is recreated from its volumes, it still contains everything that belonged "
+            f"to {resource.name}. To remove that, apply both objects again, and delete the {resource.key.kind} first"
         )
         if resource.key.kind == "User":
-            message += ". Its Secret stays too. A cluster that Sluice runs removes both when it is back"
+            message += (
+                ". Its Secret also remains. If Sluice runs the cluster, it removes both when the cluster is recreated"
+            )
     logger.warning("%s: %s", resource.key, message)
     context.events.publish(resource, "Warning", KINDS[resource.key.kind].kept_event, message)
 
@@ -129,7 +131,7 @@ async def try_last_cleanup(
         errors = dict.fromkeys((r.key for r in resources), TimeoutError(f"no answer within {LAST_TRY_SECONDS:g} s"))
     left = {key: error for key, error in errors.items() if _is_given_up(error)}
     for key, error in left.items():
-        logger.warning("%s goes with its namespace, and what it has in Kafka is left there: %s", key, error)
+        logger.warning("%s is deleted with its namespace, and its resources in Kafka are left behind: %s", key, error)
     return {key: error for key, error in errors.items() if key not in left}
 
 

@@ -58,7 +58,12 @@ class ClusterRestoringError(ClusterNotReadyError):
     """The MessagingCluster is being restored from an archive, and nothing else may use its Kafka."""
 
     def __init__(self, namespace: str, name: str) -> None:
-        super().__init__(namespace, name, "all objects wait for its restore from an archive: see its status.restore")
+        super().__init__(
+            namespace,
+            name,
+            "it is being restored from an archive, and all other objects wait for that. For the progress, see "
+            "status.restore of the cluster",
+        )
         self.reason = Reason.RESTORING
 
 
@@ -68,8 +73,8 @@ class ClusterRefusesNamespaceError(WaitingError):
     def __init__(self, namespace: str, name: str, asking: str) -> None:
         super().__init__(
             Reason.CLUSTER_REFUSES_NAMESPACE,
-            f"MessagingCluster {namespace}/{name} doesn't allow objects of namespace {asking}: "
-            f"its owner must add {asking} to spec.allowedNamespaces",
+            f"MessagingCluster {namespace}/{name} doesn't allow objects from namespace {asking}: its owner must add "
+            f"{asking} to spec.allowedNamespaces",
             retry_after=60.0,
         )
 
@@ -83,10 +88,10 @@ class CredentialsWithheldError(WaitingError):
     def __init__(self, namespace: str, name: str, owner: Key, why: str) -> None:
         super().__init__(
             Reason.CLUSTER_REFUSES_NAMESPACE,
-            f"workers have no credentials for MessagingCluster {namespace}/{name}: Sluice can't create any "
-            f"there ({why}), and it won't copy the cluster's own credentials into namespace {owner.namespace}, "
-            f"where others could read them. Create the {owner.kind} in namespace {namespace}, or a MessagingCluster in "
-            f"{owner.namespace} whose credentials may be read there, and refer to that",
+            f"workers have no credentials for MessagingCluster {namespace}/{name}: Sluice can't create any there "
+            f"({why}), and it won't copy the cluster's own credentials into namespace {owner.namespace}, where others "
+            f"could read them. Create the {owner.kind} in namespace {namespace}, or refer to a MessagingCluster in "
+            f"{owner.namespace} whose credentials may be read there",
             retry_after=60.0,
         )
 
@@ -95,7 +100,7 @@ class ChangedError(WaitingError):
     """The object was changed or deleted during this reconciliation, which is repeated in a second."""
 
     def __init__(self, what: str) -> None:
-        super().__init__(Reason.PROGRESSING, f"{what} has changed meanwhile", retry_after=1.0)
+        super().__init__(Reason.PROGRESSING, f"{what} was modified in the meantime", retry_after=1.0)
 
 
 class NotLeaderError(Exception):

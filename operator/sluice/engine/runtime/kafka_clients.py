@@ -265,7 +265,7 @@ class KafkaClients:
             nodes += [node for node in cluster.status.nodes if node.pool not in in_spec]
         addresses = tuple(f"{node.name}-0.{name}-nodes.{namespace}.svc:{_REPLICATION_PORT}" for node in nodes)
         if not addresses:
-            raise ClusterNotReadyError(namespace, name, "its nodes aren't created yet")
+            raise ClusterNotReadyError(namespace, name, "its nodes haven't been created yet")
         own = await self._secret(cluster, f"{name}-operator", "tls.crt", "tls.key", "ca.crt", optional=_FOR_QUORUM)
         settings = ConnectionSettings(
             addresses, tls=True, ca_pem=own["ca.crt"], cert_pem=own["tls.crt"], key_pem=own["tls.key"]
@@ -331,7 +331,8 @@ class KafkaClients:
         except UnicodeDecodeError as error:
             raise WaitingError(
                 Reason.CLUSTER_NOT_READY,
-                f"Secret {name} of MessagingCluster {cluster.namespace}/{cluster.name} has a value that isn't text",
+                f"Secret {name} of MessagingCluster {cluster.namespace}/{cluster.name} contains a value that isn't "
+                "valid text",
             ) from error
 
 
@@ -342,7 +343,9 @@ def read_ca_certificates(cluster: Cluster, secret: str, text: str) -> str:
         ClusterNotReadyError: it has none.
     """
     if not (certificates := only_certificates(text)):
-        raise ClusterNotReadyError(cluster.namespace, cluster.name, f"Secret {secret} has no CA certificate in PEM")
+        raise ClusterNotReadyError(
+            cluster.namespace, cluster.name, f"Secret {secret} contains no CA certificate in PEM format"
+        )
     return certificates
 
 

@@ -331,7 +331,7 @@ class ReconcileLoop:
             return
         if reason is Reason.INVALID_SPEC and resource.deleting:
             # Not even its cluster can be read, so that nothing can be undone, and the object must not hang for ever.
-            _LOG.warning("%s goes, and what it has in Kafka is left there: %s", key, message)
+            _LOG.warning("%s is deleted, and its resources in Kafka are left behind: %s", key, message)
             await remove_finalizer(self.context, resource)
             return
         if only_rewords(resource, reason, message) and not self._rewordings.take(asyncio.get_running_loop().time()):
@@ -403,7 +403,7 @@ def explain_error(error: Exception) -> tuple[Reason, str]:
     if isinstance(error, ArchiveError):
         return explain_archive_error(error)
     if isinstance(error, KubeError):
-        remedy = ". Change the policy, quota or right that the error names" if error.is_refusal else ""
+        remedy = ". Change the policy, quota or permission that the error mentions" if error.is_refusal else ""
         what = "refused a request" if error.is_refusal else "refused a request or didn't answer"
         return Reason.INTERNAL_ERROR, f"the Kubernetes API server {what} ({str(error)[:900]}); Sluice retries{remedy}"
     if isinstance(error, TimeoutError):

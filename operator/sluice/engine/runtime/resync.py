@@ -117,7 +117,7 @@ class Resync:
                     if len(absent) == len(self._namespaces) and not all(problem.gone for problem in absent.values()):
                         raise
         for namespace, problem in absent.items():
-            _LOG.warning("namespace %s is left out: %s", namespace, problem.why)
+            _LOG.warning("namespace %s is skipped: %s", namespace, problem.why)
             if problem.gone:
                 missed += sum(len(self._index.replace(kind, [], [str(namespace)])) for kind in KINDS)
         self._on_absent([str(namespace) for namespace in absent])
@@ -147,8 +147,8 @@ class Resync:
         await asyncio.sleep(0)  # each of these steps goes through all objects
         if is_stale_list(known, listing):
             _LOG.warning(
-                "the API server lists older versions of %s than it has shown before, as after a restore of etcd from a"
-                " backup: this replica restarts to read everything again",
+                "the API server returned older versions of %s than before, which happens when etcd is restored from "
+                "a backup. This operator replica restarts to read all objects again",
                 kind,
             )
             self._on_restored()
@@ -180,11 +180,11 @@ class Resync:
             try:
                 missed = await self.compare_now()
             except KubeError as error:
-                _LOG.warning("resync put off: %s", error)
+                _LOG.warning("resync postponed: %s", error)
                 await asyncio.sleep(min(_LONGEST_PAUSE, backoff(failures, self._chance)))
                 continue
             if missed:
-                _LOG.info("resync: deletions that no event told of", extra={"count": missed})
+                _LOG.info("resync: found deleted objects whose watch events were missed", extra={"count": missed})
             return
 
 

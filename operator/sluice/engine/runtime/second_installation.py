@@ -44,7 +44,7 @@ class OtherReleases:
             try:
                 await self.check_annotations()
             except (KubeError, NotLeaderError) as error:
-                _LOG.debug("marks of MessagingClusters are left as they are: %s", error)
+                _LOG.debug("could not mark MessagingClusters as managed by this installation: %s", error)
 
     async def check_annotations(self) -> None:
         """Annotate clusters that are new to this process, and warn if another release has annotated one since."""
@@ -67,8 +67,9 @@ class OtherReleases:
 
     def _warn_of_release(self, body: Mapping[str, Any], other: str) -> None:
         message = (
-            f"two releases of Sluice manage this cluster, and undo each other's work. Their Leases are {self._name} and"
-            f" {other}. Set watchNamespaces of their charts so that no namespace is in both, or uninstall one release"
+            "two installations of Sluice manage this cluster, and they undo each other's changes. Their Leases are "
+            f"{self._name} and {other}. Set the watchNamespaces value of both Helm releases so that they share no "
+            "namespace, or uninstall one release"
         )
         if self._context.events.publish(conditions.parse_without_spec(body), "Warning", Reason.CONFLICT, message):
             _LOG.warning("%s: %s", key_of(body), message)

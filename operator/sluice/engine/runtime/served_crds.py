@@ -22,7 +22,10 @@ Schema = Mapping[str, Any]
 async def await_crds(kube: Kube) -> None:
     """Wait until the CRDs are those of this release or a later one: the operator that runs so far goes on meanwhile."""
     while why := await _explain_older_crds(kube):
-        _LOG.warning("the CRDs are older than this operator, which waits: apply the CRDs of this release. %s", why)
+        _LOG.warning(
+            "the installed CRDs are older than this operator, so it waits until you apply the CRDs of this release. %s",
+            why,
+        )
         await asyncio.sleep(_PAUSE)
 
 
@@ -32,7 +35,7 @@ async def _explain_older_crds(kube: Kube) -> str:
     try:
         served = await kube.schemas(API_VERSION)
     except KubeError as error:
-        _LOG.warning("can't tell whether the CRDs are those of this release: %s", error)
+        _LOG.warning("could not check whether the installed CRDs belong to this release: %s", error)
         return ""
     fields = find_unserved_fields(served)
     return f"The API server would drop {', '.join(fields)}" if fields else ""

@@ -140,7 +140,7 @@ def _digests(env: Mapping[str, str], name: str) -> dict[str, str]:
     """Such as ``4.4.0=sha256:…``, by version."""
     digests = dict(text.partition("=")[::2] for text in _names(env, name))
     if wrong := [text for text in digests.values() if not _DIGEST.fullmatch(text)]:
-        raise ValueError(f"{name}: {wrong[0]!r} is no digest, such as sha256:… with 64 hexadecimal digits")
+        raise ValueError(f"{name}: {wrong[0]!r} is not a valid digest. Use sha256: followed by 64 hexadecimal digits")
     return digests
 
 
@@ -163,7 +163,7 @@ def _peers(env: Mapping[str, str], name: str) -> tuple[NetworkPolicyPeer, ...]:
         for block in (peer.ip_block for peer in peers if peer.ip_block):
             for cidr in (block.cidr, *block.except_):
                 if "/" not in cidr:
-                    raise ValueError(f"{cidr!r} is no range, such as 10.0.0.0/16")
+                    raise ValueError(f"{cidr!r} is not a valid CIDR range, such as 10.0.0.0/16")
                 ip_network(cidr, strict=False)
     except ValueError as error:
         raise ValueError(f"{name} (networkPolicy.operatorPeers of the chart): {error}") from error
@@ -175,5 +175,5 @@ def _integer(env: Mapping[str, str], name: str, default: int, least: int = 1) ->
     if not text:
         return default
     if not text.isdigit() or int(text) < least:
-        raise ValueError(f"{name}={text!r}: a whole number above {least - 1} is needed")
+        raise ValueError(f"{name}={text!r}: the value must be a whole number above {least - 1}")
     return int(text)

@@ -38,11 +38,11 @@ async def drop_absent_namespaces(settings: Settings, kube: Kube) -> Settings:
         try:
             problem = await find_namespace_problem(kube, namespace)
         except KubeError as error:
-            _LOG.warning("can't tell yet whether namespace %s can be managed: %s", namespace, error)
+            _LOG.warning("could not check yet whether namespace %s can be managed: %s", namespace, error)
             continue
         if problem is not None:
             absent[namespace] = problem.why
-            _LOG.warning("namespace %s is left out: %s", namespace, problem.why)
+            _LOG.warning("namespace %s is skipped: %s", namespace, problem.why)
     present = tuple(namespace for namespace in settings.watch_namespaces if namespace not in absent)
     if absent and not present:
         reasons = "; ".join(f"{namespace}: {why}" for namespace, why in absent.items())
@@ -59,8 +59,8 @@ async def watch_for_return(kube: Kube, left_out: Sequence[str], on_return: Calla
                 if await find_namespace_problem(kube, namespace) is not None:
                     continue
             except KubeError as error:
-                _LOG.debug("can't tell whether namespace %s is back: %s", namespace, error)
+                _LOG.debug("could not check whether namespace %s is available again: %s", namespace, error)
                 continue
-            _LOG.warning("namespace %s can be managed now: this replica ends, to be started again", namespace)
+            _LOG.warning("namespace %s can be managed now: this operator replica restarts to watch it", namespace)
             on_return()
             break

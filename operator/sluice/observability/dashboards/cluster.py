@@ -21,7 +21,7 @@ _RATE: Final = "[$__rate_interval]"
 
 def _number(title: str, text: str, query: str, colors: tuple[tuple[float | None, str], ...] = NONE_IS_GOOD) -> Panel:
     return Panel(
-        title, text, (PanelQuery(query),), Visualization.NUMBER, colors=colors, none="not known", width=4, height=4
+        title, text, (PanelQuery(query),), Visualization.NUMBER, colors=colors, none="unknown", width=4, height=4
     )
 
 
@@ -32,7 +32,7 @@ def _by_broker(title: str, text: str, query: str, unit: str = "short") -> Panel:
 _WELL: Final = (
     Panel(
         "State",
-        "The reason of the cluster's condition Ready; red while that isn't True.",
+        "The reason of the cluster's Ready condition. It is red while the condition isn't True.",
         (
             PanelQuery(
                 "max by (reason) (sluice_object_ready"
@@ -43,36 +43,37 @@ _WELL: Final = (
         Visualization.NUMBER,
         colors=ONE_IS_GOOD,
         by_name=True,
-        none="not known",
+        none="unknown",
         width=4,
         height=4,
     ),
     _number(
-        "Brokers that take no writes",
-        "Brokers through which the probe could write and read back nothing for five minutes.",
+        "Brokers that accept no writes",
+        "Brokers for which Sluice's test client, the probe, hasn't been able to write and read a record for five "
+        "minutes.",
         f'count(sum by (broker) (increase(sluice_probe_errors_total{{{OF_CLUSTER},broker!=""}}[5m])) > 0'
         f" unless sum by (broker) (increase(sluice_probe_end_to_end_seconds_count{{{OF_CLUSTER}}}[5m])) > 0)"
         f" or 0 * count(sluice_probe_end_to_end_seconds_count{{{OF_CLUSTER}}})",
     ),
     _number(
         "Partitions without a leader",
-        "They can be neither written nor read.",
+        "Clients can't write to or read from these partitions.",
         f"max(kafka_controller_kafkacontroller_offlinepartitionscount{{{OF_CLUSTER}}})",
     ),
     _number(
         "Partitions below min.insync.replicas",
-        "Kafka refuses producers with acks=all there.",
+        "Kafka rejects writes with acks=all to these partitions.",
         f"sum(kafka_server_replicamanager_underminisrpartitioncount{{{OF_CLUSTER}}})",
     ),
     _number(
         "Partitions with missing replicas",
-        "The next failure may stop their writes. Usual while nodes restart.",
+        "Another failure may stop writes to these partitions. This is normal while nodes restart.",
         f"sum(kafka_server_replicamanager_underreplicatedpartitions{{{OF_CLUSTER}}})",
         ((None, "green"), (1, "orange")),
     ),
     _number(
         "Active controllers",
-        "It should be one.",
+        "Exactly one controller should be active.",
         f"sum(kafka_controller_kafkacontroller_activecontrollercount{{{OF_CLUSTER}}})",
         ((None, "red"), (1, "green"), (2, "red")),
     ),
@@ -82,7 +83,7 @@ _FULL: Final = (
     lagging_groups_panel(8),
     Panel(
         "Disks used",
-        "How full the volume of each broker's log folder is. A broker whose disk is full stops.",
+        "How full each broker's data volume is. A broker whose disk is full stops.",
         (
             PanelQuery(
                 f"1 - min by (broker) (sluice_disk_free_bytes{{{OF_CLUSTER}}})"
@@ -93,12 +94,12 @@ _FULL: Final = (
         Visualization.BARS,
         unit="percentunit",
         colors=USED,
-        none="not known",
+        none="unknown",
         height=7,
     ),
     Panel(
-        "Disks are full in",
-        "At the pace of the last six hours. Without a line, the disk isn't getting fuller.",
+        "Time until disks are full",
+        "Estimated from the growth in the last six hours. A disk that isn't growing has no line.",
         (
             PanelQuery(
                 f"min by (broker) (sluice_disk_free_bytes{{{OF_CLUSTER}}})"
@@ -107,23 +108,23 @@ _FULL: Final = (
             ),
         ),
         unit="s",
-        none="None is getting fuller",
+        none="No disk is filling up",
         height=7,
     ),
 )
 
 _CLIENTS: Final = (
     _by_broker(
-        "From writing to reading",
-        "The 99th percentile of the probe's records, through each broker.",
+        "End-to-end latency",
+        "Time that the probe needs to write a record through each broker and read it back (99th percentile).",
         "histogram_quantile(0.99, sum by (broker, le)"
         f" (rate(sluice_probe_end_to_end_seconds_bucket{{{OF_CLUSTER}}}{_RATE})))",
         "s",
     ),
     Panel(
-        "Failures of the probe",
-        "By the step that fails. `leader`: the broker doesn't lead its own partition, because it is down or has just"
-        " come back.",
+        "Probe failures",
+        "Failures by operation. `leader` means that the broker doesn't lead its own probe partition, because it is "
+        "down or has just restarted.",
         (
             PanelQuery(
                 f"sum by (operation, broker) (rate(sluice_probe_errors_total{{{OF_CLUSTER}}}{_RATE}))",
@@ -134,8 +135,8 @@ _CLIENTS: Final = (
         none="None",
     ),
     _by_broker(
-        "Requests to produce",
-        "The 99th percentile of the time that each broker needs for them, with the wait for replicas.",
+        "Produce request latency",
+        "Time that each broker needs for a produce request, including the wait for replicas (99th percentile).",
         f'max by (broker) (kafka_network_requestmetrics_totaltimems{{{OF_CLUSTER},request="Produce",quantile="0.99"}})',
         "ms",
     ),
@@ -144,33 +145,34 @@ _CLIENTS: Final = (
 _BROKERS: Final = (
     _by_broker(
         "Written by clients",
-        "Bytes a second that each broker takes from producers.",
+        "Bytes per second that each broker receives from producers.",
         f'sum by (broker) (rate(kafka_server_brokertopicmetrics_bytesinpersec_total{{{OF_CLUSTER},topic=""}}{_RATE}))',
         "Bps",
     ),
     _by_broker(
         "Read by clients",
-        "Bytes a second that each broker gives to consumers.",
+        "Bytes per second that each broker sends to consumers.",
         f'sum by (broker) (rate(kafka_server_brokertopicmetrics_bytesoutpersec_total{{{OF_CLUSTER},topic=""}}{_RATE}))',
         "Bps",
     ),
     _by_broker(
         "Idle network threads",
-        "Under 30 %, clients begin to wait.",
+        "Below 30%, clients start to wait for the broker.",
         f"min by (broker) (kafka_network_socketserver_networkprocessoravgidlepercent{{{OF_CLUSTER}}})",
         "percentunit",
     ),
     _by_broker(
-        "Copies behind",
-        "How many records a broker's replicas are behind, at most. A broker whose line stays high doesn't keep up.",
+        "Replication lag",
+        "Largest lag of any follower replica on each broker, in records. If a broker's line remains high, it can't "
+        "keep up.",
         # A broker without lag has no series. Its disk is measured at the same time, and shows that it has answered.
         f"max by (broker) (sluice_replication_lag_records{{{OF_CLUSTER}}})"
         f" or 0 * max by (broker) (sluice_disk_size_bytes{{{OF_CLUSTER}}})",
     ),
     _by_broker(
-        "Partitions led by others",
-        "Partitions that a broker should lead and doesn't. There should be none a few seconds after the broker is"
-        " back.",
+        "Partitions without their preferred leader",
+        "Partitions for which a broker is the preferred leader, but not the current leader. This should drop to zero "
+        "a few seconds after the broker has restarted.",
         f"max by (broker) (sluice_leaders_astray{{{OF_CLUSTER}}})",
     ),
     Panel(
@@ -183,7 +185,8 @@ _BROKERS: Final = (
 _ARCHIVES: Final = (
     Panel(
         "Age of the newest restore point",
-        "For each Archive in the cluster's namespace. Later records would be lost with the cluster.",
+        "Shown for each Archive in the cluster's namespace. If the cluster were lost now, the records after this "
+        "restore point would be lost too.",
         (
             PanelQuery(
                 'time() - max by (name) (sluice_archive_restore_point_timestamp_seconds{namespace="$kafka_namespace"})',
@@ -199,18 +202,19 @@ _ARCHIVES: Final = (
 _OPERATOR: Final = (
     Panel(
         "Reconciliations",
-        "All objects, by outcome. If `error` keeps coming back, see the operator's log.",
+        "Reconciliations of all objects, by outcome. If `error` keeps occurring, see the operator's log.",
         (PanelQuery(f"sum by (outcome) (rate(sluice_reconciles_total{_RATE}))", "{{outcome}}"),),
         unit="cps",
     ),
     Panel(
         "Objects that wait for the operator",
-        "Usually none for long.",
+        "Objects in the operator's work queue. The queue should not remain full for long.",
         (PanelQuery("max by (kind) (sluice_queue_depth)", "{{kind}}"),),
     ),
     Panel(
-        "Operators that act",
-        "It should be one. Without a leader Kafka goes on, but Sluice does nothing.",
+        "Leading operator replicas",
+        "Exactly one operator replica should be the leader. Without a leader, Kafka keeps running, but Sluice "
+        "reconciles nothing.",
         (PanelQuery("sum(sluice_leader)", "leaders"),),
     ),
 )
@@ -218,14 +222,14 @@ _OPERATOR: Final = (
 DASHBOARD: Final = Dashboard(
     "sluice-cluster",
     "Sluice / Cluster",
-    "Health, waiting objects and full disks of a MessagingCluster and its brokers.",
+    "Health, consumer lag and disk usage of a MessagingCluster and its brokers.",
     CLUSTER,
     (
-        ("Is it well?", (*_WELL, ALERTS, not_ready_panel("Not ready", ".+"))),
-        ("Who waits, and what is full?", _FULL),
-        ("As clients see it", _CLIENTS),
+        ("Health", (*_WELL, ALERTS, not_ready_panel("Not ready", ".+"))),
+        ("Consumer lag and disks", _FULL),
+        ("Client experience", _CLIENTS),
         ("Brokers", _BROKERS),
-        ("What would a disaster cost?", _ARCHIVES),
+        ("Disaster recovery", _ARCHIVES),
         ("The operator", _OPERATOR),
     ),
 )

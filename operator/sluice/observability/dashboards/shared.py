@@ -29,7 +29,8 @@ USED: Final = ((None, "green"), (0.8, "orange"), (0.9, "red"))
 
 ALERTS: Final = Panel(
     "Alerts",
-    "Firing alerts of Sluice and its clusters. A click opens the runbook. Prometheus needs the chart's rules.",
+    "Firing alerts of Sluice and its clusters. Click an alert to open its runbook. This panel requires the chart's "
+    "alert rules in Prometheus.",
     (
         PanelQuery(
             "sum by (severity, alertname, namespace, exported_namespace, cluster, cluster_namespace, broker, kind,"
@@ -37,7 +38,7 @@ ALERTS: Final = Panel(
         ),
     ),
     Visualization.TABLE,
-    none="No alert fires",
+    none="No alerts are firing",
     link=RUNBOOKS + "${__data.fields.alertname}.md",
     width=16,
     height=7,
@@ -49,7 +50,7 @@ def not_ready_panel(title: str, kinds: str, namespaces: str = "") -> Panel:
     selected = f'kind=~"{kinds}"' + (f',namespace=~"{namespaces}"' if namespaces else "")
     return Panel(
         title,
-        "Objects whose condition Ready isn't True, with its reason. `kubectl describe` has the message.",
+        "Objects whose Ready condition isn't True, with the reason. `kubectl describe` shows the message.",
         (PanelQuery(f"max by (kind, namespace, name, reason) (sluice_object_ready{{{selected}}} == 0)"),),
         Visualization.TABLE,
         none="All are ready",
@@ -70,12 +71,12 @@ def lagging_groups_panel(width: int, groups: str = "") -> Panel:
     query = f"sort_desc(topk(10, max by (group) {group_series('sluice_consumer_group_lag_seconds', groups)}))"
     return Panel(
         "Groups behind",
-        "Age of the oldest record that a group hasn't consumed, of groups with a ConsumerGroup object.",
+        "Age of the oldest record that a group hasn't consumed. Only groups with a ConsumerGroup object are shown.",
         (PanelQuery(query, "{{group}}"),),
         Visualization.BARS,
         unit="s",
         colors=SECONDS_BEHIND,
-        none="No group is known",
+        none="No groups found",
         width=width,
         height=7,
     )

@@ -49,19 +49,19 @@ def _traffic(title: str, description: str, metric: str, unit: str) -> Panel:
 DASHBOARD: Final = Dashboard(
     "sluice-topics",
     "Sluice / Topics and groups",
-    "Which groups are behind, in which topics, and which topics make the load.",
+    "Lag of consumer groups by topic, and the topics with the most traffic.",
     _VARIABLES,
     (
         (
-            "Who waits?",
+            "Consumer lag",
             (
                 lagging_groups_panel(8, _GROUPS),
                 Panel(
-                    "Partitions that are behind most",
+                    "Partitions with the largest lag",
                     "Records between a group's committed offset and the end of the partition.",
                     (PanelQuery(f"sort_desc(topk(20, max by (group, topic, partition) {_RECORDS} > 0))", "records"),),
                     Visualization.TABLE,
-                    none="None is behind",
+                    none="No partition has lag",
                     height=7,
                 ),
                 not_ready_panel("Not ready", "Topic|User|ConsumerGroup"),
@@ -72,28 +72,30 @@ DASHBOARD: Final = Dashboard(
             "Groups",
             (
                 Panel(
-                    "Behind, by time",
-                    "Age of the oldest record that isn't consumed. In gaps, it isn't known.",
+                    "Lag in time",
+                    "Age of the oldest record that the group hasn't consumed. A gap in the line means that the age "
+                    "is unknown.",
                     (PanelQuery(f"max by (group, topic) {_SECONDS}", "{{group}}: {{topic}}"),),
                     unit="s",
                     colors=SECONDS_BEHIND,
                     width=12,
                 ),
                 Panel(
-                    "Behind, by records",
+                    "Lag in records",
                     "If it keeps growing, the group needs more consumers, or faster ones.",
                     (PanelQuery(f"sum by (group, topic) {_RECORDS}", "{{group}}: {{topic}}"),),
                     width=12,
                 ),
                 _budget(
                     "Error budget left",
-                    "Share of the last 30 days' budget; the ten groups with least.",
+                    "Remaining share of the 30-day error budget, for the ten groups that have the least left.",
                     f"bottomk(10, min by (group) {_BUDGET_LEFT})",
                     "percentunit",
                 ),
                 _budget(
                     "Burn rate",
-                    "Over one hour; the ten fastest. At 1 the budget lasts exactly 30 days.",
+                    "How fast the error budget was used in the last hour, for the ten fastest groups. At a rate of "
+                    "1, the budget lasts exactly 30 days.",
                     f"topk(10, max by (group) {_BURN_RATE})",
                     "short",
                 ),
@@ -102,12 +104,12 @@ DASHBOARD: Final = Dashboard(
         (
             "Topics",
             (
-                _traffic("Written", "Bytes a second from producers; the ten topics with most.", "bytesin", "Bps"),
-                _traffic("Read", "Bytes a second to consumers; the ten topics with most.", "bytesout", "Bps"),
-                _traffic("Records", "Records a second from producers; the ten topics with most.", "messagesin", "cps"),
+                _traffic("Written", "Bytes per second from producers, for the top ten topics.", "bytesin", "Bps"),
+                _traffic("Read", "Bytes per second to consumers, for the top ten topics.", "bytesout", "Bps"),
+                _traffic("Records", "Records per second from producers, for the top ten topics.", "messagesin", "cps"),
                 _by_topic(
                     "Size",
-                    "On the disks of all brokers, with every copy; the ten largest.",
+                    "Size on all brokers, including every replica, for the ten largest topics.",
                     f"sum by (topic) (kafka_log_log_size{{{_TOPICS}}})",
                     "bytes",
                 ),

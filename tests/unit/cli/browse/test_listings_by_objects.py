@@ -108,7 +108,7 @@ def test_status_shows_the_kinds_that_may_be_listed_and_isnt_green(shop):
     for flags in ((), ("-o", "json")):
         shown = shop.command("status", "-n", "shop", *flags, user="guest")
         assert (shown.exit_code, "orders" in shown.stdout) == (1, True)
-        assert "You may not list Erasures in namespace shop" in shown.stderr
+        assert "You don't have permission to list Erasures in namespace shop" in shown.stderr
 
 
 def test_a_watched_group_is_read_from_kafka_or_else_from_its_object(shop):

@@ -38,7 +38,7 @@ def test_status_says_that_a_running_replay_is_no_trouble_and_keeps_its_exit_code
     shop.wait(1)
     shown = shop.command("status", "-n", "shop")
     assert shown.exit_code == 1
-    assert "ReplayJob fix is running without trouble" in shown.stderr
+    assert "ReplayJob fix is running normally" in shown.stderr
 
 
 def test_watch_and_report_count_broken_records_apart_and_the_ledger_keeps_the_counts(shop):

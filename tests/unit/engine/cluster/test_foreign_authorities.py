@@ -98,7 +98,7 @@ async def test_without_spec_keys_neither_the_root_reaches_nodes_nor_a_key_in_ca_
 def test_of_an_external_clusters_file_of_cas_only_certificates_are_passed_on():
     key = pki.key_pem_of(ROOT.key)
     assert read_ca_certificates(CLUSTER, "trust", key + ROOT.pem[:100] + key + ROOT.pem + key) == ROOT.pem
-    with pytest.raises(ClusterNotReadyError, match="Secret trust has no CA certificate"):
+    with pytest.raises(ClusterNotReadyError, match="Secret trust contains no CA certificate"):
         read_ca_certificates(CLUSTER, "trust", key)
 
 

@@ -172,7 +172,7 @@ async def test_a_deleted_erasure_waits_for_the_end_of_read_only_to_put_the_setti
     with world.read_only():
         world.delete(key)
         result = await world.try_reconcile(key)
-        assert "can't put back the topic settings" in str(result)
+        assert "can't revert the topic settings" in str(result)
         assert (world.exists(key), has_secret(world, key)) == (True, False)
     await run_to_end(world, key)
     assert (world.exists(key), read_config(world)) == (False, LAGGED)

@@ -154,7 +154,7 @@ async def test_a_deleted_hold_waits_for_the_end_of_read_only_unless_its_namespac
         assert (world.exists(key), policy(world)) == (not namespace_goes, "")
         assert closed(world) == "", "a hold that is over keeps nobody from deleting the cluster"
     if not namespace_goes:
-        assert "can't put back the topic settings" in str(result)
+        assert "can't revert the topic settings" in str(result)
         await world.settle(key)
         assert (world.exists(key), policy(world)) == (False, "compact,delete")
 

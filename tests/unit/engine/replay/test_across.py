@@ -160,7 +160,7 @@ async def test_revoked_where_one_cluster_no_longer_allows_it_and_the_other_is_go
     cluster(world, LOGIN, allowedNamespaces=[])
     delete_cluster(world, Key("MessagingCluster", "kafka", "demo"))
     world.job.annotate(revoke="its key leaked")
-    assert "doesn't allow objects of namespace ns" in str(await world.job.expect_error())
+    assert "doesn't allow objects from namespace ns" in str(await world.job.expect_error())
     assert (there.acls, there.scram, world.job.workers()) == (set(), {}, [])
     world.delete(JOB)
     await world.job.reconcile()
@@ -216,7 +216,7 @@ async def test_a_cluster_that_does_not_allow_the_namespace_is_not_written_to(wor
     world.job.apply(**TARGET)
     error = await world.job.expect_error()
     assert isinstance(error, ClusterRefusesNamespaceError)
-    assert "MessagingCluster kafka/other doesn't allow objects of namespace ns" in error.message
+    assert "MessagingCluster kafka/other doesn't allow objects from namespace ns" in error.message
     assert (there.did, there.acls, world.traces.acls) == ([], set(), set())
 
 

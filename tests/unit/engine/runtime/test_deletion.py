@@ -33,7 +33,7 @@ async def test_rights_that_a_user_keeps_since_its_cluster_went_first_are_told() 
     assert "shop" in world.kafka.credentials
     (said,) = world.find_events("PrincipalKept")
     assert said.startswith("MessagingCluster ")
-    assert "To remove that, apply both objects again, and delete the User first. Its Secret stays too" in said
+    assert "To remove that, apply both objects again, and delete the User first. Its Secret also remains" in said
 
 
 @pytest.mark.parametrize(("spec", "told"), [(DELETE, ["TopicKept"]), ({"replicas": 1}, [])])

@@ -46,7 +46,7 @@ async def test_an_empty_list_is_never_made_of_one_that_names_namespaces(
     """It would mean all of them."""
     remove(kubernetes, faults, "a")
     faults.closed.add("b")
-    with pytest.raises(NoNamespaceError, match="a: it doesn't exist; b: the operator has no rights in it"):
+    with pytest.raises(NoNamespaceError, match="a: it doesn't exist; b: the operator has no permissions in it"):
         await drop_absent_namespaces(SETTINGS, kubernetes.client())
 
 
@@ -59,7 +59,7 @@ async def test_who_gets_no_answer_leaves_nothing_out(kubernetes: ApiServer, faul
     ("meta", "closed", "why"),
     [
         ({}, True, "`helm upgrade` creates the operator's Role there"),
-        (GOING, True, "is being deleted, and the operator's Role in it is gone already"),
+        (GOING, True, "is being deleted, and the operator's Role in it has already been removed"),
         (GOING, False, None),  # there is work to do in it
     ],
 )

@@ -48,7 +48,7 @@ def test_a_broker_is_pinned_where_its_digest_is_known() -> None:
     settings = Settings.from_environment({"SLUICE_NAMESPACE": "s", **told})
     assert settings.broker_image_for("4.4.0") == f"broker:1-kafka-4.4.0@{digest}"
     assert settings.broker_image_for("4.3.1") == "broker:1-kafka-4.3.1"
-    with pytest.raises(ValueError, match="'latest' is no digest"):
+    with pytest.raises(ValueError, match="'latest' is not a valid digest"):
         Settings.from_environment({"SLUICE_NAMESPACE": "s", "SLUICE_BROKER_DIGESTS": "4.4.0=latest"})
 
 

@@ -453,8 +453,8 @@ async def test_a_namespace_that_is_allowed_later_takes_no_topic_from_the_object_
     results = await world.reconcile(copy, rightful)
     conflict = results[copy]
     assert isinstance(conflict, UserError)
-    assert "belongs to Topic ns/orders, which had it first: delete one" in conflict.message
-    assert "create one with another spec.topicName" in conflict.message
+    assert "belongs to Topic ns/orders, which claimed it first: delete one" in conflict.message
+    assert "use a different spec.topicName" in conflict.message
     assert isinstance(results[rightful], Outcome)
     assert world.asked["AlterPartitionReassignments"] == 0
 
