@@ -56,7 +56,7 @@ def run_status(
 
 
 async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Printout:
-    where = "anywhere" if scope is None else f"in namespace {scope}"
+    where = "in any namespace" if scope is None else f"in namespace {scope}"
     bodies, hidden = await _list_objects(kube, scope)
     notes = (
         [f"You don't have permission to list {', '.join(hidden)} {where}, so these objects aren't shown."]

@@ -100,7 +100,7 @@ def test_a_stored_duration_with_two_meanings_is_named_and_keeps_no_topic_from_it
     body = {"apiVersion": "sluice.dev/v1alpha1", "kind": "Topic", "metadata": {"namespace": "shop", "name": "old"}}
     simulation.kubernetes.put(body | {"spec": {"clusterRef": CLUSTER_REF, **spec}})
     simulation.wait(5)
-    assert "spec.deletionWindow: 8.760h counts as 8h45m36s" in simulation.get_condition(key)["message"]
+    assert "spec.deletionWindow: 8.760h is ambiguous" in simulation.get_condition(key)["message"]
     simulation.delete(key)
     simulation.wait(5)
     assert simulation.get(key) is None

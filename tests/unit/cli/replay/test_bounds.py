@@ -133,9 +133,9 @@ def test_a_snapshot_by_time_needs_a_whole_time_and_the_right_group() -> None:
 
 def test_a_duration_whose_point_may_separate_thousands_is_refused_wherever_it_stands() -> None:
     for text in ("2.160h", "snapshot:billing@2.160h"):
-        with pytest.raises(ValueError, match=r"--from: 2\.160h counts as 2h9m36s.* set 2160h or 2\.16h"):
+        with pytest.raises(ValueError, match=r"--from: 2\.160h is ambiguous.* 2h9m36s.* Set 2160h or 2\.16h"):
             parse_copy_bound("--from", text, "Earliest", NOW)
-        with pytest.raises(ValueError, match=r"--to: 2\.160h counts as"):
+        with pytest.raises(ValueError, match=r"--to: 2\.160h is ambiguous"):
             parse_rewind_goal(text, NOW, "billing")
 
 

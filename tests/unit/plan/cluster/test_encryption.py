@@ -124,4 +124,5 @@ def test_the_guide_shows_the_real_refusal_and_every_provisioner() -> None:
     guide = (ROOT / "docs/guides/security.md").read_text()
     [said] = verdict("gp3", [storage_class("gp3"), storage_class("gp3-encrypted", encrypted="true")]).sentences
     assert f"\n{said}\n" in guide
-    assert [name for name in (*ALWAYS, *PARAMETERS) if f"`{name}`" not in guide] == []
+    reference = (ROOT / "docs/reference/encrypted-volumes.md").read_text()
+    assert [name for name in (*ALWAYS, *PARAMETERS) if f"`{name}`" not in reference] == []
