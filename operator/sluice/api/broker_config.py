@@ -48,15 +48,15 @@ QUORUM_TIMEOUTS: Final[tuple[str, ...]] = (
 """Exceptions from `OWNED_PREFIXES`. Sluice shortens these timeouts, and controllers with slow disks need longer ones."""
 
 OWNED_MESSAGE: Final = (
-    "config has a key that the operator owns: leave out "
+    "config contains a setting that Sluice manages itself: remove "
     + ", ".join(OWNED_KEYS)
     + " and all keys that start with "
     + ", ".join(OWNED_PREFIXES)
     + ", except "
     + " and ".join(QUORUM_TIMEOUTS)
     + (
-        " (listeners, storage, racks and authentication have fields of their own; to accept the loss of "
-        "a partition's records, use failover.uncleanElection)"
+        " (use the dedicated fields for listeners, storage, racks and authentication; to accept the loss of a "
+        "partition's records, use failover.uncleanElection)"
     )
 )
 

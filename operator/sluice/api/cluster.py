@@ -54,7 +54,7 @@ class Probe(Model):
 
     enabled: bool = Field(default=True, description="Whether the probe runs.")
     interval_seconds: int = Field(
-        default=5, ge=1, le=3600, description="Seconds between two rounds of the probe's writes and reads."
+        default=5, ge=1, le=3600, description="Interval between the probe's writes and reads, in seconds."
     )
 
 
@@ -66,7 +66,8 @@ class NetworkPolicy(Model):
         description="Whether NetworkPolicies are created. They let nodes and the operator reach the internal ports, and let clients reach the listeners.",
     )
     client_peers: list[NetworkPolicyPeer] = Field(
-        default_factory=list, description="NetworkPolicyPeers that may reach the listeners; any if empty."
+        default_factory=list,
+        description="NetworkPolicyPeers that may connect to the listeners. If the list is empty, any peer may connect.",
     )
 
 
@@ -76,7 +77,7 @@ class MessagingClusterSpec(Model):
     model_config = rules(
         cel(
             "has(self.external) != has(self.nodePools)",
-            "set either nodePools (Sluice runs Kafka) or external (Kafka exists already)",
+            "set either nodePools (for a Kafka cluster that Sluice runs) or external (for an existing Kafka cluster)",
         ),
         cel(
             "has(self.external) == has(oldSelf.external)",
@@ -92,93 +93,113 @@ class MessagingClusterSpec(Model):
         ),
         cel(
             "!has(self.version) || self.version in [" + ", ".join(f"'{v}'" for v in KAFKA_VERSIONS) + "]",
-            "unknown version: this release of Sluice runs Kafka " + ", ".join(KAFKA_VERSIONS),
+            "unknown version: this release of Sluice supports Kafka " + ", ".join(KAFKA_VERSIONS),
             field_path=".version",
         ),
         # Fields with defaults are there even if nobody said them: what differs from the default was said.
         cel(
             "!has(self.external) || !(has(self.version) || has(self.image) || has(self.config) || has(self.allowShorterRetention) || has(self.template) || has(self.upgrade) || has(self.maintenanceWindows) || has(self.rebalance) || has(self.failover))",
-            "Sluice doesn't configure an external cluster: leave out version, image, config, allowShorterRetention, template, upgrade, maintenanceWindows, rebalance and failover",
+            "Sluice doesn't configure an external cluster: remove version, image, config, allowShorterRetention, "
+            "template, upgrade, maintenanceWindows, rebalance and failover",
         ),
         cel(
             "!has(self.external) || self.listeners.all(l, l.name == 'tls' && l.port == 9093 && l.type == 'ClusterIP' && l.authentication == 'TLS')",
-            "an external cluster has its own listeners: leave out listeners, and set its addresses in external.bootstrapServers",
+            "an external cluster has its own listeners: remove listeners, and set the cluster's addresses in "
+            "external.bootstrapServers",
         ),
         cel(
             "!has(self.external) || (self.networkPolicy.enabled && !has(self.networkPolicy.clientPeers) && self.deletionPolicy == 'Retain')",
-            "Sluice creates no NetworkPolicies or volumes for an external cluster, and deletes none: leave out networkPolicy and deletionPolicy",
+            "Sluice doesn't manage NetworkPolicies or volumes for an external cluster: remove networkPolicy and "
+            "deletionPolicy",
         ),
         cel(
             "!has(oldSelf.nodePools) || !has(self.nodePools) || self.nodePools.filter(p, 'controller' in p.roles).map(p, p.replicas).sum() >= 3 || (oldSelf.nodePools.filter(p, 'controller' in p.roles).all(p, self.nodePools.exists(q, q.name == p.name && q.replicas == p.replicas)) && self.nodePools.filter(p, 'controller' in p.roles).all(p, oldSelf.nodePools.exists(q, q.name == p.name)))",
-            "a cluster can't be lowered to a single controller, and its only controller can't be replaced by another one: set at least 3 controllers, in the same pool or in another one",
+            "a cluster can't be scaled down to a single controller, and a single controller can't be replaced by "
+            "another single controller: configure at least 3 controllers, in one pool or several",
         ),
         cel(
             "!has(self.nodePools) || self.nodePools.filter(p, 'controller' in p.roles).map(p, p.replicas).sum() % 2 == 1",
-            "an odd number of controllers is needed: one controller more doesn't help the cluster survive another failure",
+            "the cluster needs an odd number of controllers, because an even number tolerates no more failures than "
+            "the odd number below it",
         ),
         cel(
             "self.listeners.all(a, self.listeners.filter(b, a.port == b.port).size() == 1)",
-            "two listeners have the same port: give each listener its own",
+            "two listeners have the same port: use a different port for each listener",
         ),
         cel(
             "self.listeners.all(a, !(a.name in ['controller', 'replication']))",
-            "the listener names controller and replication are the operator's own: choose another name",
+            "the listener names controller and replication are reserved for Sluice: choose another name",
         ),
         cel(
             "has(self.keys) || has(self.external) || self.listeners.all(l, !(l.authentication in ['ServiceAccount', 'OIDC']))",
-            "a listener for tokens needs Sluice's classes in the brokers: add keys: {} to the spec",
+            "a listener with token authentication requires spec.keys, which loads Sluice's authentication classes "
+            "into the brokers: add keys: {} to the spec",
         ),
         cel(
             "!has(self.external) || !has(self.keys) || !(has(self.keys.certificateLifetime) || has(self.keys.caLifetime) || has(self.keys.caOverlap) || has(self.keys.clientsCaLifetime) || has(self.keys.quorumCaLifetime) || has(self.keys.inMaintenanceWindows))",
-            "Sluice doesn't have the certificates and CAs of an external cluster: in spec.keys, set only keys.users",
+            "Sluice doesn't manage the certificates and CAs of an external cluster: in spec.keys, set only keys.users",
         ),
         cel(
             "!has(self.keys) || !has(self.keys.users) || !has(self.keys.users.inMaintenanceWindows) || !self.keys.users.inMaintenanceWindows || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)",
-            "keys.users.inMaintenanceWindows would wait for ever: add maintenanceWindows, or leave it out",
+            "keys.users.inMaintenanceWindows requires a maintenance window: add maintenanceWindows, or remove the "
+            "field",
         ),
         cel(
             "!has(self.keys) || !has(self.keys.inMaintenanceWindows) || !self.keys.inMaintenanceWindows || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)",
-            "keys.inMaintenanceWindows has no window to wait for: add maintenanceWindows, or leave it out",
+            "keys.inMaintenanceWindows requires a maintenance window: add maintenanceWindows, or remove the field",
         ),
         cel(
             "has(self.keys) || self.listeners.all(l, !has(l.certificate))",
-            "a listener's certificate needs brokers that reload their keys: add keys: {} to the spec",
+            "a custom listener certificate requires spec.keys, which lets brokers reload certificates: add keys: {} "
+            "to the spec",
         ),
         *CLUSTER_RULES,
     )
 
     version: str | None = Field(
         default=None,
-        description=f"Kafka version: {', '.join(KAFKA_VERSIONS)}. Default: the newest of these when the cluster is created; the status records that version.",
+        description=f"Kafka version: {', '.join(KAFKA_VERSIONS)}. Defaults to the newest of these versions when the "
+        "cluster is created. The status records the chosen version.",
     )
     image: str | None = Field(
         default=None,
         min_length=1,
-        description="Broker image. Default: the operator's image for this version. `version` has to be the Kafka version in the image.",
+        description="Broker image. Defaults to Sluice's image for the Kafka version. `version` must match the Kafka "
+        "version in the image.",
     )
     node_pools: list[NodePool] | None = Field(
         default=None,
         min_length=1,
         max_length=20,
-        description="Nodes that Sluice runs.",
+        description="Pools of the Kafka nodes that Sluice runs.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
-    external: ExternalCluster | None = Field(default=None, description="A Kafka that already exists.")
+    external: ExternalCluster | None = Field(
+        default=None, description="Connection to an existing Kafka cluster that Sluice doesn't run."
+    )
     config: dict[str, ConfigValue] = Field(
         default_factory=dict,
         max_length=MAX_CONFIGS,
         json_schema_extra={"x-kubernetes-validations": [*CONFIG_KEYS, cel(owned_rule(), OWNED_MESSAGE)]},
-        description="Broker configuration as in Kafka's documentation; values are strings. Dynamic settings are changed without a restart, others with a rolling restart. (`log.retention.hours` and `.minutes` are set as `log.retention.ms`, which is dynamic.)",
+        description="Broker configuration as in Kafka's documentation, with strings as values. Sluice applies dynamic "
+        "settings without a restart, and other settings with a rolling restart. (`log.retention.hours` "
+        "and `.minutes` are set as `log.retention.ms`, which is dynamic.)",
     )
     allow_shorter_retention: dict[str, ConfigValue] = Field(
         default_factory=dict,
         max_length=len(RETENTION_DEFAULTS),
-        description="Consent to values in `config` that make Kafka delete records at once and permanently. Repeat the key and its new value here: `log.retention.ms` (or `.minutes`, `.hours`), `log.retention.bytes` or `log.cleanup.policy`. Consent is needed if a topic that was ever written to has no such setting of its own. It applies to exactly these values, and to no later ones.",
+        description="Confirms values in `config` that make Kafka delete records immediately and permanently. Repeat "
+        "the key and its new value here: `log.retention.ms` (or `.minutes`, `.hours`), "
+        "`log.retention.bytes` or `log.cleanup.policy`. The confirmation is required if any topic that "
+        "was ever written to inherits the setting. It applies only to these exact values, not to later "
+        "changes.",
         json_schema_extra={
             "x-kubernetes-validations": [
                 cel(
                     f"self.all(k, k in {sorted(RETENTION_DEFAULTS)})",
-                    "allowShorterRetention accepts only the keys log.retention.ms, log.retention.minutes, log.retention.hours, log.retention.bytes and log.cleanup.policy: other configuration needs no consent",
+                    "allowShorterRetention accepts only the keys log.retention.ms, log.retention.minutes, "
+                    "log.retention.hours, log.retention.bytes and log.cleanup.policy. Other settings need no "
+                    "confirmation",
                 )
             ]
         },
@@ -187,7 +208,7 @@ class MessagingClusterSpec(Model):
         default=[Listener(name="tls", port=9093)],
         min_length=1,
         max_length=10,
-        description="Where clients connect.",
+        description="Listeners to which clients connect.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
     template: PodTemplate = Field(default=PodTemplate(), description="Additions to the pod of every node.")
@@ -195,16 +216,20 @@ class MessagingClusterSpec(Model):
         default=NetworkPolicy(), description="NetworkPolicies that limit who can reach the nodes."
     )
     probe: Probe = Field(
-        default=Probe(), description="The built-in probe, which keeps writing and reading records through each broker."
+        default=Probe(),
+        description="The built-in probe, which continuously writes and reads test records through each broker.",
     )
     upgrade: Upgrade | None = Field(
         default=None,
-        description="How nodes are upgraded to another version, image or configuration. One node is upgraded first, as a canary, and watched. If it performs worse than the other nodes, Sluice rolls the upgrade back. If this isn't set, the defaults apply.",
+        description="How nodes are upgraded to another version, image or configuration. Sluice first upgrades one "
+        "node, the canary, and observes it. If the canary performs worse than the other nodes, Sluice "
+        "rolls the upgrade back. If this field isn't set, the defaults apply.",
     )
     maintenance_windows: list[MaintenanceWindow] = Field(
         default_factory=list,
         max_length=20,
-        description="Times in which Sluice may restart nodes because a new release of Sluice has changed their pods. Changes of the spec don't wait for a window.",
+        description="Periods in which Sluice may restart nodes because a new release of Sluice has changed their "
+        "pods. Changes to the spec don't wait for a maintenance window.",
     )
     rebalance: Rebalance | None = Field(
         default=None,
@@ -212,32 +237,42 @@ class MessagingClusterSpec(Model):
     )
     failover: Failover | None = Field(
         default=None,
-        description="What Sluice does, and may do, when brokers don't come back. If this isn't set, the defaults apply.",
+        description="How Sluice handles brokers that remain unavailable. If this field isn't set, the defaults apply.",
     )
     deletion_policy: DeletionPolicy = Field(
         default=DeletionPolicy.RETAIN,
-        description="What happens to volumes, keys and identity when this object is deleted, and to the volume of a broker that is removed. A later cluster of the same name adopts what was retained: it has the same data, cluster id and credentials.",
+        description="What happens to volumes, credentials and the cluster id when this object is deleted, and to the "
+        "volume of a removed broker. If they are retained, a later cluster of the same name reuses them, "
+        "and has the same data, cluster id and credentials.",
     )
-    replay_policy: ReplayPolicy | None = Field(default=None, description="Approvals that replays on this cluster need.")
+    replay_policy: ReplayPolicy | None = Field(
+        default=None, description="Approvals that replays on this cluster require."
+    )
     restore_from: RestoreFrom | None = Field(
         default=None,
-        description="Fill this new cluster from an Archive before anything else uses it. It happens once for each Kafka, so the field can stay.",
+        description="Restores this new cluster from an Archive before anything else uses it. The restore runs only "
+        "once for each Kafka cluster, so you can leave the field in the spec.",
     )
     retention: Retention | None = Field(
         default=None, description="Retention classes, which define how long topics keep records."
     )
     schema_registry: SchemaRegistry | None = Field(
-        default=None, description="The schema registry of this Kafka, for Topics with `spec.schema.registry`."
+        default=None, description="The schema registry of this cluster, for Topics with `spec.schema.registry`."
     )
     keys: ClusterKeys | None = Field(
         default=None,
-        description="Rotation of the cluster's certificates and CAs without restarts, and rotation and revocation of Users' credentials. `{}` allows all of it on request. Adding it to a running cluster restarts each node twice. For an external cluster, only `keys.users` can be set.",
+        description="Enables rotation of the cluster's certificates and CAs without restarts, and rotation and "
+        "revocation of Users' credentials. With `{}`, all of these are available on request. Adding the "
+        "field to a running cluster restarts each node twice. For an external cluster, only `keys.users` "
+        "can be set.",
     )
     regions: list[Region] | None = Field(
         default=None,
         min_length=1,
         max_length=MAX_REGIONS,
-        description="All regions in which the cluster stores data, by names of your choice (`eu`, `eu-central-1`). Records of a Topic with `spec.residency` are copied here only if its `spec.residency` lists all of these regions.",
+        description="All regions in which the cluster stores data, under names that you choose (`eu`, "
+        "`eu-central-1`). Records of a Topic with `spec.residency` are copied to this cluster only if "
+        "that field lists all of these regions.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     allowed_namespaces: list[Annotated[str, Field(min_length=1, max_length=63)]] = Field(
@@ -253,7 +288,9 @@ class MessagingClusterSpec(Model):
     tenants: list[Tenant] = Field(
         default_factory=list,
         max_length=500,
-        description="Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces may use any name that has no tenant's prefix. The cluster's own namespace may use all names.",
+        description="Namespaces whose objects may use only Kafka names with certain prefixes. Other allowed "
+        "namespaces may use any name that doesn't start with a tenant's prefix. The cluster's own "
+        "namespace may use all names.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["namespace"]},
     )
 
@@ -264,15 +301,20 @@ class NodeStatus(Model):
     id: int = Field(description="Kafka's node id.")
     name: str = Field(description="Name of the StatefulSet and the PersistentVolumeClaim.")
     pool: str = Field(description="Node pool.")
-    zone: str | None = Field(default=None, description="The zone in which the node stays, if its pool has `zones`.")
+    zone: str | None = Field(
+        default=None, description="The zone to which the node is assigned, if its pool sets `zones`."
+    )
     ready: bool = Field(description="Whether the pod is ready.")
-    current: bool = Field(description="Whether the pod runs what the spec asks for.")
+    current: bool = Field(description="Whether the pod is up to date with the spec.")
     away_since: str | None = Field(
-        default=None, description="Since when the broker has been unavailable. Missing while it serves clients."
+        default=None, description="When the broker became unavailable. Not set while the broker serves clients."
     )
     transfer: Transfer | None = Field(
         default=None,
-        description="What becomes of the broker's replicas. `Filling`: the broker is new, and gets its share of the replicas. `Draining`: the broker is no longer in the spec, and is removed when other brokers have all of its replicas. `Replaced`: the broker has been unavailable for too long, and other brokers have its replicas until it is back. `Balancing`: replicas are being balanced over the brokers, as requested.",
+        description="Why the broker's replicas are being moved. `Filling`: the broker is new, and receives its share "
+        "of the replicas. `Draining`: the broker is no longer in the spec, and is removed once its "
+        "replicas are on other brokers. `Replaced`: the broker has been unavailable for too long, and "
+        "other brokers store its replicas until it returns. `Balancing`: a rebalance was requested.",
     )
 
 
@@ -290,23 +332,27 @@ class MessagingClusterStatus(Status):
     version: str | None = Field(default=None, description="Kafka version that every node runs.")
     format_version: str | None = Field(
         default=None,
-        description="The oldest Kafka version that can read the cluster's metadata: the version that the cluster was formatted with, or a later version whose feature levels have been finalized.",
+        description="The oldest Kafka version that can read the cluster's metadata. This is the version that the "
+        "cluster was formatted with, or a later version whose feature levels have been finalized.",
     )
     brokers: int | None = Field(default=None, description="Number of brokers.")
     capabilities: list[CapabilityStatus] = Field(
         default_factory=list,
-        description="For an external cluster: the features of Sluice that work with this Kafka, and what the others lack. `kubectl sluice doctor` prints them.",
+        description="For an external cluster: which features of Sluice work with the cluster, and what the other "
+        "features would need. `kubectl sluice doctor` prints this list.",
     )
     nodes: list[NodeStatus] = Field(default_factory=list, description="Kafka nodes that Sluice runs.")
-    listeners: list[ListenerStatus] = Field(default_factory=list, description="Where clients connect.")
+    listeners: list[ListenerStatus] = Field(default_factory=list, description="Addresses of the listeners.")
     storage: list[BrokerStorage] = Field(
         default_factory=list,
-        description="Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when it has room again.",
+        description="Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when the "
+        "disk has enough free space again.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
     stray_folders: list[BrokerStrayFolders] = Field(
         default_factory=list,
-        description="Brokers that have stray folders, and brokers whose disks Sluice can't check for them.",
+        description="Brokers that have stray folders (leftover data of moved or deleted replicas), and brokers whose "
+        "disks Sluice can't check for them.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
     unclean_elections: list[UncleanElectionRecord] = Field(
@@ -318,13 +364,15 @@ class MessagingClusterStatus(Status):
         description="True once all nodes support logins (several names and credentials for one User), so that Users' credentials can be rotated and revoked (`spec.keys`). It never becomes false again.",
     )
     keys: KeysStatus | None = Field(
-        default=None, description="Ages of the cluster's certificates and CAs, and their replacements (`spec.keys`)."
+        default=None,
+        description="Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).",
     )
     restore: RestoreStatus | None = Field(default=None, description="The restore from an archive (`spec.restoreFrom`).")
     upgrade: UpgradeStatus | None = Field(default=None, description="The latest upgrade.")
     features: list[FeatureChange] = Field(
         default_factory=list,
-        description="Feature levels that can be raised after upgrades. Until they are raised, you can go back to the older version.",
+        description="Feature levels that can be raised after an upgrade. Until they are raised, you can return to the "
+        "older Kafka version.",
     )
     finalize: str | None = Field(
         default=None,
@@ -355,17 +403,18 @@ MESSAGING_CLUSTER: Final = Kind(
     object_rules=(
         cel(
             "!has(self.spec.nodePools) || self.metadata.name.matches('^[a-z][a-z0-9-]*$')",
-            "metadata.name of a cluster that Sluice runs may have lower-case letters, digits and - only, and starts"
-            " with a letter: Services are named after it",
+            "metadata.name of a cluster that Sluice runs must start with a letter and contain only lower-case "
+            "letters, digits and -, because Services are named after it",
         ),
         cel(
             "!has(self.spec.nodePools) || self.metadata.name.size() <= 40",
-            "metadata.name of a cluster that Sluice runs can't be longer than 40 characters: Services are named after it",
+            "metadata.name of a cluster that Sluice runs can't be longer than 40 characters, because Services are "
+            "named after it",
         ),
         cel(
             "!has(self.spec.nodePools) || self.spec.nodePools.all(p, self.metadata.name.size() + p.name.size() <= 46)",
-            "metadata.name and the name of a node pool together can't be longer than 46 characters: pods are named"
-            " after both; choose shorter ones",
+            "metadata.name and the name of a node pool together can't be longer than 46 characters, because pods are "
+            "named after both: choose shorter names",
         ),
     ),
 )

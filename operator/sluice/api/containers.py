@@ -60,7 +60,9 @@ class EnvVar(Passed):
 
     name: str = Field(min_length=1, max_length=128, description="Name of the variable.")
     value: str | None = Field(
-        default=None, description="Value; `$(OTHER)` is replaced by the value of a variable further up."
+        default=None,
+        description="Value of the variable. `$(OTHER)` is replaced by the value of a variable defined earlier in the "
+        "list.",
     )
     value_from: FreeForm | None = Field(
         default=None,
@@ -74,12 +76,13 @@ class Volume(Passed):
     model_config = rules(
         cel(
             f"!(self.name in {sorted(OWN_VOLUMES)}) && !self.name.startsWith('{OWN_PREFIX}')",
-            f"the volume names {', '.join(sorted(OWN_VOLUMES))}, and names that begin with {OWN_PREFIX}, are reserved for Sluice: choose another name",
+            f"the volume names {', '.join(sorted(OWN_VOLUMES))}, and names that start with {OWN_PREFIX}, are reserved "
+            "for Sluice: choose another name",
             field_path=".name",
         ),
         cel(
             f"[{', '.join(f'has(self.{source})' for source in SOURCES)}].filter(s, s).size() == 1",
-            f"a volume needs exactly one source: {', '.join(SOURCES)}. Others, such as hostPath, aren't possible here",
+            f"a volume needs exactly one source: {', '.join(SOURCES)}. Other sources, such as hostPath, aren't allowed",
         ),
     )
 
@@ -90,21 +93,22 @@ class Volume(Passed):
         default=None, description="Files from several sources, such as a token of the service account."
     )
     csi: FreeForm | None = Field(default=None, description="A volume of a CSI driver, such as that of a secret store.")
-    empty_dir: FreeForm | None = Field(default=None, description="An empty folder that is deleted with the pod.")
+    empty_dir: FreeForm | None = Field(default=None, description="An empty directory that is deleted with the pod.")
     persistent_volume_claim: FreeForm | None = Field(
         default=None, description="An existing PersistentVolumeClaim; all nodes of the pool mount the same claim."
     )
     ephemeral: FreeForm | None = Field(default=None, description="A volume that is created and deleted with the pod.")
     downward_api: FreeForm | None = Field(
-        alias="downwardAPI", default=None, description="Files with facts about the pod."
+        alias="downwardAPI", default=None, description="Files with information about the pod."
     )
-    image: FreeForm | None = Field(default=None, description="Files of an image, such as a Java agent.")
-    nfs: FreeForm | None = Field(default=None, description="A folder of an NFS server.")
+    image: FreeForm | None = Field(default=None, description="Files from an image, such as a Java agent.")
+    nfs: FreeForm | None = Field(default=None, description="A directory on an NFS server.")
 
 
 _OF_SLUICE: Final = cel(
     f"!(self.name in {sorted(OWN_VOLUMES)}) && !self.name.startsWith('{OWN_PREFIX}')",
-    f"the volumes {', '.join(sorted(OWN_VOLUMES))} hold Kafka's data and keys, so only Sluice mounts them: mount a volume of template.volumes",
+    f"the volumes {', '.join(sorted(OWN_VOLUMES))} contain Kafka's data and private keys, so only Sluice may mount "
+    "them: mount a volume from template.volumes instead",
     field_path=".name",
 )
 """Rule on a mount: Kafka's own volumes hold its data and keys."""
@@ -121,7 +125,7 @@ class VolumeMount(Passed):
         max_length=1024,
         description="Path in the container.",
     )
-    sub_path: str | None = Field(default=None, description="Path in the volume, if not all of it is mounted.")
+    sub_path: str | None = Field(default=None, description="Path in the volume to mount instead of its root.")
     sub_path_expr: str | None = Field(default=None, description="Path in the volume, with variables: `$(POD_NAME)`.")
     read_only: bool | None = Field(default=None, description="Whether the volume is mounted read-only.")
     recursive_read_only: str | None = Field(
@@ -139,12 +143,13 @@ class KafkaVolumeMount(VolumeMount):
         _OF_SLUICE,
         cel(
             r"self.mountPath.matches('^(/[^/]+)+/?$') && !self.mountPath.matches('/[.][.]?(/|$)') || self.mountPath == '/'",
-            "mountPath has to begin with /, and can't have //, /./ or /../ in it",
+            "mountPath must start with /, and can't contain //, /./ or /../",
             field_path=".mountPath",
         ),
         cel(
             f"{[f'{path}/' for path in OWN_PATHS]}.all(taken, !taken.startsWith({_PATH}) && !{_PATH}.startsWith(taken))",
-            f"Kafka needs its files at {', '.join(OWN_PATHS)}: mountPath can't be one of these, nor above or below one; choose another path, such as /mnt/…",
+            f"Kafka needs its files at {', '.join(OWN_PATHS)}, so mountPath can't be one of these paths, or a "
+            "directory above or below them: choose another path, such as /mnt/…",
             field_path=".mountPath",
         ),
     )
@@ -161,14 +166,15 @@ class ContainerPort(Passed):
         ),
         cel(
             "!has(self.name) || !(self.name in ['controller', 'metrics', 'replication'] || self.name.startsWith('client-'))",
-            "Services find Kafka by the port names controller, metrics, replication and client-…: choose another name",
+            "the port names controller, metrics, replication and client-… are reserved, because Kafka's Services "
+            "refer to them: choose another name",
             field_path=".name",
         ),
     )
 
     container_port: int = Field(ge=1, le=65535, description="Number of the port.")
     name: str | None = Field(default=None, min_length=1, max_length=15, description="Name of the port.")
-    protocol: str | None = Field(default=None, description="`TCP` unless set, `UDP` or `SCTP`.")
+    protocol: str | None = Field(default=None, description="`TCP` (the default), `UDP` or `SCTP`.")
 
 
 class Container(Passed):
@@ -177,7 +183,8 @@ class Container(Passed):
     model_config = rules(
         cel(
             f"self.name != '{OWN_CONTAINER}' && !self.name.startsWith('{OWN_PREFIX}')",
-            f"the container name {OWN_CONTAINER}, and names that begin with {OWN_PREFIX}, are reserved for Sluice: choose another name",
+            f"the container name {OWN_CONTAINER}, and names that start with {OWN_PREFIX}, are reserved for Sluice: "
+            "choose another name",
             field_path=".name",
         ),
     )
@@ -187,7 +194,7 @@ class Container(Passed):
     image_pull_policy: str | None = Field(default=None, description="When the image is pulled.")
     command: list[str] | None = Field(default=None, description="Command that replaces the image's entrypoint.")
     args: list[str] | None = Field(default=None, description="Arguments of the command.")
-    working_dir: str | None = Field(default=None, description="Folder in which the command runs.")
+    working_dir: str | None = Field(default=None, description="Directory in which the command runs.")
     env: list[EnvVar] | None = Field(
         default=None,
         max_length=MAX_VARIABLES,
@@ -215,14 +222,15 @@ class Container(Passed):
     )
     readiness_probe: FreeForm | None = Field(
         default=None,
-        description="How Kubernetes finds out that the container is ready. Kafka serves clients even if this container isn't ready.",
+        description="Probe that determines whether the container is ready. Kafka serves clients even if this "
+        "container isn't ready.",
     )
     startup_probe: FreeForm | None = Field(
-        default=None, description="How Kubernetes finds out that the container has started."
+        default=None, description="Probe that determines whether the container has started."
     )
     restart_policy: str | None = Field(
         default=None,
-        description="`Always` makes an init container a sidecar that starts before Kafka and ends after it.",
+        description="`Always` makes an init container a sidecar that starts before Kafka and stops after it.",
     )
     security_context: FreeForm | None = Field(
         default=None,
@@ -239,24 +247,29 @@ class SecurityContext(Passed):
     model_config = rules(
         cel(
             "!has(self.runAsUser) && !has(self.runAsGroup)",
-            "runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext, and leave them out here",
+            "runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext instead",
         ),
         cel(
             "(!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)",
-            "this container never runs as root or privileged: leave out runAsNonRoot and privileged, or set runAsNonRoot: true and privileged: false",
+            "this container never runs as root or privileged: remove runAsNonRoot and privileged, or set "
+            "runAsNonRoot: true and privileged: false",
         ),
     )
 
     allow_privilege_escalation: bool | None = Field(
-        default=None, description="Whether the container may gain privileges; `false` unless set."
+        default=None, description="Whether the container may gain privileges. Defaults to `false`."
     )
-    capabilities: FreeForm | None = Field(default=None, description="Capabilities; all are dropped unless set.")
-    privileged: bool | None = Field(default=None, description="Can only be `false`: Sluice runs nothing privileged.")
+    capabilities: FreeForm | None = Field(default=None, description="Linux capabilities. By default, all are dropped.")
+    privileged: bool | None = Field(
+        default=None, description="Must be `false`, because Sluice runs no privileged containers."
+    )
     proc_mount: str | None = Field(default=None, description="How `/proc` is mounted.")
     read_only_root_filesystem: bool | None = Field(
-        default=None, description="Whether the root file system is read-only; `true` unless set."
+        default=None, description="Whether the root file system is read-only. Defaults to `true`."
     )
-    run_as_non_root: bool | None = Field(default=None, description="Can only be `true`: Sluice runs nothing as root.")
+    run_as_non_root: bool | None = Field(
+        default=None, description="Must be `true`, because Sluice runs nothing as root."
+    )
     run_as_user: int | None = Field(
         default=None, description="Not allowed here. Set it in `template.securityContext` instead."
     )
@@ -278,29 +291,33 @@ class PodSecurityContext(Passed):
         ),
     )
 
-    run_as_non_root: bool | None = Field(default=None, description="Can only be `true`: Sluice runs nothing as root.")
+    run_as_non_root: bool | None = Field(
+        default=None, description="Must be `true`, because Sluice runs nothing as root."
+    )
     run_as_user: Annotated[int, Field(ge=1, le=2**31 - 1)] | None = Field(
         default=None,
-        description="User that runs the containers, and owns the files on the volumes; 1001 unless set. OpenShift may require one from the namespace's range.",
+        description="User that runs the containers and owns the files on the volumes. Defaults to 1001. OpenShift may "
+        "require a user from the namespace's range.",
     )
     run_as_group: Annotated[int, Field(ge=0, le=2**31 - 1)] | None = Field(
-        default=None, description="Group of the user that runs the containers; 1001 unless set."
+        default=None, description="Group of the user that runs the containers. Defaults to 1001."
     )
     fs_group: Annotated[int, Field(ge=0, le=2**31 - 1)] | None = Field(
-        default=None, description="Group that the volumes belong to; 1001 unless set."
+        default=None, description="Group that owns the volumes. Defaults to 1001."
     )
     fs_group_change_policy: str | None = Field(
         default=None,
-        description="When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch` unless set.",
+        description="When Kubernetes changes the group of the volumes' files to `fsGroup`. Defaults to "
+        "`OnRootMismatch`.",
     )
     supplemental_groups: list[int] | None = Field(
-        default=None, description="Further groups of the user that runs the containers."
+        default=None, description="Additional groups of the user that runs the containers."
     )
     supplemental_groups_policy: str | None = Field(
         default=None, description="Whether the groups that the image defines for the user apply as well."
     )
     app_armor_profile: FreeForm | None = Field(default=None, description="AppArmor profile.")
     se_linux_options: FreeForm | None = Field(default=None, description="SELinux labels.")
-    se_linux_change_policy: str | None = Field(default=None, description="How volumes get their SELinux labels.")
-    seccomp_profile: FreeForm | None = Field(default=None, description="Seccomp profile; `RuntimeDefault` unless set.")
+    se_linux_change_policy: str | None = Field(default=None, description="How SELinux labels are applied to volumes.")
+    seccomp_profile: FreeForm | None = Field(default=None, description="Seccomp profile. Defaults to `RuntimeDefault`.")
     sysctls: list[FreeForm] | None = Field(default=None, description="Kernel parameters of the pod.")

@@ -26,22 +26,23 @@ class UncleanElection(Model):
     reason: str = Field(
         min_length=1,
         max_length=500,
-        description="Why the loss of its records is accepted; the audit log keeps this text.",
+        description="Why you accept the loss of records. This text is recorded in the audit log.",
     )
     topic_id: str | None = Field(
         default=None,
         min_length=1,
         max_length=30,
-        description="Kafka's id of the topic. The consent doesn't apply to a later topic of the same name.",
+        description="Kafka's id of the topic. The confirmation doesn't apply to a later topic of the same name.",
     )
     leader_epoch: int | None = Field(
         default=None,
         ge=0,
-        description="Leader epoch in which the partition lost its leader. The consent applies to that epoch only.",
+        description="Leader epoch in which the partition lost its leader. The confirmation applies only to that epoch.",
     )
     abandon: _Brokers = Field(
         default_factory=list,
-        description="Brokers that have all records of the partition and might still come back, but that Sluice shouldn't wait for. Records that only these brokers have are lost.",
+        description="Brokers that store all records of the partition and might still return, but that Sluice "
+        "shouldn't wait for. Records that exist only on these brokers are lost.",
     )
 
 
@@ -60,24 +61,28 @@ class Failover(Model):
         pattern=r"^([1-9][0-9]{0,5}[smhd]([0-9]{1,6}[smh]){0,3}|[1-9][0-9]{0,2}[yw]([0-9]{1,3}[wdh]){0,3}|Never)$",
         max_length=28,
         json_schema_extra=pattern_message(
-            "replaceAfter has to be whole numbers with s, m (minutes), h, d, w or y, such as 30m or 1d12h, or Never"
+            "replaceAfter must be a duration such as 30m or 1d12h (whole numbers with s, m for minutes, h, d, w or "
+            "y), or Never"
         ),
-        description="Time for which a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice creates its replicas on other "
-        "brokers, spread over as many racks as are left. The broker gets them back when it returns. "
-        "Sluice waits longer for a broker that is recovering its logs and makes progress. "
-        "`Never`: Sluice waits for the broker, and moves no replicas.",
+        description="How long a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice recreates its replicas "
+        "on other brokers, spread over the remaining racks. The replicas move back when the broker "
+        "returns. Sluice waits longer for a broker that is making progress in recovering its logs. With "
+        "`Never`, Sluice waits for the broker and moves no replicas.",
     )
     lost_volume: LostVolume = Field(
         default=LostVolume.RETAIN,
-        description="What happens when the volume of a node is on a machine that doesn't come back (its Node object "
-        "is deleted, or has the taint `node.kubernetes.io/out-of-service`). `Retain`: the node waits for "
-        "the machine. `Replace`: the node gets an empty volume on another machine as soon as enough "
-        "other nodes have all of its data; records that only the lost volume had are lost.",
+        description="What happens when a Kafka node's volume is on a Kubernetes node that is lost (the Node object is "
+        "deleted, or has the taint `node.kubernetes.io/out-of-service`). `Retain`: the Kafka node waits "
+        "for that Kubernetes node. `Replace`: the Kafka node starts elsewhere with an empty volume, as "
+        "soon as enough other nodes store all of its data. Records that existed only on the lost volume "
+        "are lost.",
     )
     unclean_election: list[UncleanElection] = Field(
         default_factory=list,
         max_length=100,
-        description="Consents to unclean leader elections. Each entry allows one partition to get, once, a leader that lacks acknowledged records. Without an entry, Sluice never starts such an election.",
+        description="Confirmations of unclean leader elections. Each entry allows one election, for one partition, of "
+        "a leader that is missing acknowledged records. Without an entry, Sluice never starts an unclean "
+        "election.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic", "partition"]},
     )
 
@@ -96,14 +101,14 @@ class UncleanElectionRecord(Model):
     leader_epoch: int = Field(description="Leader epoch in which the partition had no leader.")
     reason: str = Field(description="Reason that was given for allowing the election.")
     abandoned: list[int] = Field(default_factory=list, description="Brokers whose return Sluice didn't wait for.")
-    allowed_at: str = Field(description="When Sluice recorded the consent, before it did anything.")
+    allowed_at: str = Field(description="When Sluice recorded the confirmation, before it started the election.")
     leader: int | None = Field(
-        default=None, description="The broker that became leader; missing as long as there is none."
+        default=None, description="The broker that became leader. Not set until a leader is elected."
     )
     overtaken: bool = Field(
         default=False,
-        description="True if Sluice can't tell whether the election took place, because leadership changed or the "
-        "topic was deleted while the operator was down.",
+        description="True if Sluice can't determine whether the election took place, because the leader changed or "
+        "the topic was deleted while the operator was down.",
     )
     audited: bool = Field(default=False, description="Whether the result is in the audit log.")
 

@@ -69,7 +69,7 @@ class TlsRoute(Model):
         json_schema_extra=pattern_message(
             "bootstrapHost has to be a host name in lower case, such as kafka.example.com"
         ),
-        description="Host name that clients connect to first. It has to resolve to the Gateway.",
+        description="Host name that clients connect to first. It must resolve to the Gateway.",
     )
     broker_host: str = Field(
         max_length=240,
@@ -85,7 +85,8 @@ class TlsRoute(Model):
                 )
             ],
         },
-        description="Host name of each broker; `{nodeId}` stands for its id. All of these names have to resolve to the Gateway.",
+        description="Host name of each broker. `{nodeId}` is replaced by the broker's id. All of these names must "
+        "resolve to the Gateway.",
     )
     port: int = Field(
         default=443,
@@ -110,24 +111,28 @@ class Listener(Model):
         ),
         cel(
             "self.type != 'ClusterIP' || !has(self.advertisedHost)",
-            "clients reach the brokers of a ClusterIP listener by the names of its Services: leave advertisedHost out",
+            "clients reach a ClusterIP listener through the names of its Services: remove advertisedHost",
         ),
         cel(
             "(self.authentication == 'OIDC') == has(self.oidc)",
-            "authentication: OIDC and the field oidc need each other: set both, or leave both out",
+            "authentication: OIDC and the oidc field must be used together: set both, or remove both",
         ),
-        cel("!has(self.nodePorts) || self.type == 'NodePort'", "nodePorts need type NodePort: leave them out"),
+        cel(
+            "!has(self.nodePorts) || self.type == 'NodePort'",
+            "nodePorts requires type NodePort: change the type, or remove nodePorts",
+        ),
         cel(
             "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges) || has(self.externalTrafficPolicy)) || self.type == 'LoadBalancer'",
-            "loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy need type LoadBalancer: leave them out",
+            "loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy require type LoadBalancer: change "
+            "the type, or remove these fields",
         ),
         cel(
             "(self.type == 'TLSRoute') == has(self.tlsRoute)",
-            "type TLSRoute and the field tlsRoute need each other: set both, or leave both out",
+            "type TLSRoute and the tlsRoute field must be used together: set both, or remove both",
         ),
         cel(
             "self.type != 'TLSRoute' || !has(self.advertisedHost)",
-            "clients reach the brokers of a TLSRoute listener at tlsRoute.brokerHost: leave advertisedHost out",
+            "clients reach the brokers of a TLSRoute listener at tlsRoute.brokerHost: remove advertisedHost",
         ),
         cel(
             "self.type != 'LoadBalancer' || oldSelf.type != 'LoadBalancer' || (has(self.loadBalancerClass) == has(oldSelf.loadBalancerClass) && (!has(self.loadBalancerClass) || self.loadBalancerClass == oldSelf.loadBalancerClass))",
@@ -139,7 +144,7 @@ class Listener(Model):
         pattern=r"^[a-z][a-z0-9]{0,10}$",
         max_length=11,
         json_schema_extra=pattern_message(
-            "the name of a listener may have lower-case letters and digits only, and has to start with a letter"
+            "the name of a listener must start with a letter, and contain only lower-case letters and digits"
         ),
         description="Name of the listener.",
     )
@@ -148,7 +153,7 @@ class Listener(Model):
         le=65535,
         json_schema_extra={
             "x-kubernetes-validations": [
-                cel("self != 9404", "port 9404 is where Kafka nodes serve their metrics: choose another one")
+                cel("self != 9404", "port 9404 is reserved for the metrics of Kafka nodes: choose another port")
             ]
         },
         description="Port in the pods. 9090 and 9091 are reserved for Sluice, and 9404 for the nodes' metrics.",
@@ -164,13 +169,15 @@ class Listener(Model):
         AuthenticationType.OIDC,
     ] = Field(
         default=AuthenticationType.TLS,
-        description="How clients authenticate: by certificate (mTLS), by password (SCRAM over TLS), or by a token of Kubernetes (`ServiceAccount`) or of another issuer (`OIDC`). Tokens need `spec.keys`.",
+        description="How clients authenticate: with a certificate (mTLS), a password (SCRAM over TLS), or a token "
+        "from Kubernetes (`ServiceAccount`) or another issuer (`OIDC`). Tokens require `spec.keys`.",
     )
     oidc: Oidc | None = Field(default=None, description="With OIDC: the issuer of the tokens.")
     advertised_host: str | None = Field(
         default=None,
         min_length=1,
-        description="Host that clients are sent to; `{nodeId}` stands for the broker's id. Default: the LoadBalancer's own address.",
+        description="Host that brokers advertise to clients. `{nodeId}` is replaced by the broker's id. Defaults to "
+        "the load balancer's address.",
     )
     node_ports: dict[str, Annotated[int, Field(ge=1, le=65535)]] = Field(
         default_factory=dict,
@@ -187,7 +194,8 @@ class Listener(Model):
     )
     annotations: dict[str, str] = Field(
         default_factory=dict,
-        description="Annotations of the listener's Services (for load balancers). `{nodeId}` in a value stands for the broker's id; the bootstrap Service doesn't get such an annotation.",
+        description="Annotations of the listener's Services (for load balancers). `{nodeId}` in a value is replaced "
+        "by the broker's id. Annotations with `{nodeId}` aren't added to the bootstrap Service.",
     )
     load_balancer_class: str | None = Field(
         default=None,
@@ -197,7 +205,8 @@ class Listener(Model):
     )
     external_traffic_policy: ExternalTrafficPolicy | None = Field(
         default=None,
-        description="With LoadBalancer: `Local` sends traffic only to the machine that a broker runs on, and keeps clients' addresses. Kubernetes' default is `Cluster`.",
+        description="With LoadBalancer: `Local` sends traffic only to the Kubernetes node that runs the broker, and "
+        "preserves clients' IP addresses. The Kubernetes default is `Cluster`.",
     )
     load_balancer_source_ranges: list[
         Annotated[
@@ -212,10 +221,12 @@ class Listener(Model):
         default_factory=list,
         max_length=100,
         json_schema_extra={"x-kubernetes-list-type": "set"},
-        description="With LoadBalancer: networks that may connect, where the load balancer supports it; any if empty.",
+        description="With LoadBalancer: networks that may connect, if the load balancer supports this. If the list is "
+        "empty, any network may connect.",
     )
     tls_route: TlsRoute | None = Field(default=None, description="With TLSRoute: the Gateway and the host names.")
     certificate: ListenerCertificate | None = Field(
         default=None,
-        description="A certificate of your own PKI, instead of one that Sluice signs. It needs `spec.keys`. Setting and renewing it restarts nothing.",
+        description="A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`. Setting "
+        "or renewing the certificate restarts no nodes.",
     )

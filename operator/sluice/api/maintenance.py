@@ -17,7 +17,7 @@ Schedule = Annotated[
         pattern=rf"^[{SPACES}]*([^{SPACES}]+[{SPACES}]+){{4}}[^{SPACES}]+[{SPACES}]*$",
         max_length=100,
         json_schema_extra=pattern_message(
-            "schedule has to be five fields as in cron: minute, hour, day of month, month, day of week"
+            "schedule must be a cron expression with five fields: minute, hour, day of month, month, day of week"
         ),
     ),
 ]
@@ -27,12 +27,13 @@ class MaintenanceWindow(Model):
     """A recurring time in which Sluice may restart nodes."""
 
     schedule: Schedule = Field(
-        description="When the window opens, as in cron: minute, hour, day of month, month, day of week; such as `0 2 * * 6`.",
+        description="When the window opens, as a cron expression (minute, hour, day of month, month, day of week), "
+        "such as `0 2 * * 6`.",
     )
-    duration_minutes: int = Field(ge=1, le=10_080, description="Minutes for which the window is open.")
+    duration_minutes: int = Field(ge=1, le=10_080, description="How long the window is open, in minutes.")
     time_zone: str = Field(
         default="UTC",
         min_length=1,
         max_length=64,
-        description="Time zone of `schedule` by its IANA name, such as `Europe/Berlin`.",
+        description="Time zone of `schedule` as an IANA name, such as `Europe/Berlin`.",
     )

@@ -17,7 +17,7 @@ Zone = Annotated[
     Field(
         pattern=r"^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$",
         max_length=63,
-        json_schema_extra=pattern_message("each entry of zones has to be the value of a label, such as eu-west-1a"),
+        json_schema_extra=pattern_message("each entry of zones must be a valid label value, such as eu-west-1a"),
     ),
 ]
 
@@ -34,7 +34,8 @@ class Storage(Model):
     model_config = rules(
         cel(
             "has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
-            "storageClassName can't be changed: Kubernetes has no way to move a volume. Add a pool with the other class, and remove this one",
+            "storageClassName can't be changed, because Kubernetes can't move a volume to another class. Add a pool "
+            "with the new class, and remove this pool",
         ),
     )
 
@@ -57,7 +58,8 @@ class Storage(Model):
     )
     encryption: Encryption | None = Field(
         default=None,
-        description="`Required`: Sluice creates volumes only with a storage class that is known to encrypt them, and reports volumes that aren't known to be encrypted. Setting it restarts nothing.",
+        description="With `Required`, Sluice creates volumes only with a storage class that is known to encrypt them, "
+        "and reports volumes that aren't known to be encrypted. Setting this field restarts no nodes.",
     )
 
 
@@ -82,7 +84,11 @@ class Jvm(Model):
                 ),
             ),
         ]
-    ] = Field(default_factory=list, max_length=50, description="Further options of `java`, one word each.")
+    ] = Field(
+        default_factory=list,
+        max_length=50,
+        description="Additional options for `java`. Each entry is one argument without spaces.",
+    )
 
 
 class NodePool(Model):
@@ -92,7 +98,7 @@ class NodePool(Model):
         cel("self.roles == oldSelf.roles", "roles of a pool can't be changed: add another pool"),
         cel(
             "!(has(self.zones) && has(self.rack))",
-            "set either zones or rack: with zones, each node's rack is its zone",
+            "set either zones or rack, not both: with zones, each node uses its zone as its rack",
         ),
     )
 
@@ -100,9 +106,10 @@ class NodePool(Model):
         pattern=r"^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$",
         max_length=20,
         json_schema_extra=pattern_message(
-            "the name of a pool may have lower-case letters, digits and - only, has to start with a letter and can't end with a hyphen"
+            "the name of a pool must start with a letter, contain only lower-case letters, digits and -, and not end "
+            "with a hyphen"
         ),
-        description="Name of the pool; part of the names of its nodes.",
+        description="Name of the pool, which becomes part of its nodes' names.",
     )
     roles: list[Role] = Field(
         min_length=1,
@@ -116,16 +123,20 @@ class NodePool(Model):
         default=None,
         min_length=1,
         max_length=20,
-        description="Zones over which the nodes are spread evenly, by the values of the label that `rackTopologyKey` names. Each node stays in its zone, and Kafka gets the zone as `broker.rack`. Consumers with `client.rack` read from a replica in their own zone. A node that has a volume keeps the zone of that volume, so the list has to include it. Can't be combined with `rack`.",
+        description="Zones over which the nodes are spread evenly, as values of the label in `rackTopologyKey`. Each "
+        "node remains in its zone, which becomes its `broker.rack`. Consumers with `client.rack` read "
+        "from a replica in their own zone. A node that already has a volume keeps the zone of that "
+        "volume, so the list must include that zone. Can't be combined with `rack`.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     rack: str | None = Field(
         default=None,
         min_length=1,
-        description="Rack (zone) of these nodes. Kafka gets it as `broker.rack`. The pods run only on Kubernetes nodes that have this value in the label that `rackTopologyKey` names.",
+        description="Rack (zone) of these nodes, which becomes their `broker.rack`. The pods run only on Kubernetes "
+        "nodes whose `rackTopologyKey` label is set to this value.",
     )
     rack_topology_key: str = Field(
-        default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that names the rack or zone."
+        default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that identifies the rack or zone."
     )
     resources: ResourceRequirements | None = Field(
         default=None, description="Requests and limits of the Kafka container."
@@ -136,11 +147,15 @@ class NodePool(Model):
         default=None,
         ge=45,
         le=7200,
-        description="Seconds that a node gets for stopping, before Kubernetes kills it. A broker that is killed has to recover its logs when it starts again. 45 unless set; brokers with thousands of partitions may need more.",
+        description="How long a node may take to stop before Kubernetes kills it, in seconds. A killed broker has to "
+        "recover its logs when it starts again. Defaults to 45. Brokers with thousands of partitions may "
+        "need more.",
     )
     startup_timeout_seconds: int | None = Field(
         default=None,
         ge=600,
         le=604_800,
-        description="Seconds that a node gets for starting, before Kubernetes kills it and it begins again. This includes the recovery of a broker's logs after a crash, so large disks may need more. 7200 unless set. A change restarts the pool's nodes.",
+        description="How long a node may take to start before Kubernetes kills and restarts it, in seconds. This "
+        "includes log recovery after a crash, so brokers with large disks may need more. Defaults to "
+        "7200. Changing this field restarts the pool's nodes.",
     )

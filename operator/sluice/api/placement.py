@@ -25,19 +25,25 @@ class Rebalance(Model):
 
     new_brokers: NewBrokers = Field(
         default=NewBrokers.FILL,
-        description="`Fill`: new brokers get their share of the existing replicas, with as few moves as possible; nothing is moved between the other brokers. `Leave`: new brokers get only replicas that are created later.",
+        description="`Fill`: new brokers receive their share of the existing replicas, with as few moves as possible, "
+        "and nothing moves between the other brokers. `Leave`: new brokers receive only replicas that are "
+        "created later.",
     )
     bytes_per_second: int = Field(
         default=50 * 1024 * 1024,
         ge=1024,
         le=1024**4,
-        description="Highest number of bytes that each broker sends, and receives, in a second for replicas that are moved or added. It can be changed during a move. It has to exceed what producers write to the partitions that are moving, or the move never ends.",
+        description="Maximum bytes per second that each broker sends, and receives, for replicas that are moved or "
+        "added. You can change it during a move. It must exceed the rate at which producers write to the "
+        "moving partitions, or the move never finishes.",
     )
     disk_limit_percent: int | None = Field(
         default=None,
         ge=50,
         le=99,
-        description="Highest percentage of a broker's disk that may be used after replicas were moved or added there; 85 unless set. Moves that would exceed it wait, and the condition says how much room is missing.",
+        description="Maximum percentage of a broker's disk that may be used after replicas are moved or added to it. "
+        "Defaults to 85. Moves that would exceed the limit wait, and the `Ready` condition reports how "
+        "much space is missing.",
     )
 
 

@@ -37,13 +37,14 @@ def _free_of(prefixes: tuple[str, ...], names: tuple[str, ...] = ()) -> str:
 class CommonPodTemplate(Model):
     """Users' additions that all pods take."""
 
-    labels: dict[str, str] = Field(default_factory=dict, description="Further labels.")
-    annotations: dict[str, str] = Field(default_factory=dict, description="Further annotations.")
+    labels: dict[str, str] = Field(default_factory=dict, description="Additional labels.")
+    annotations: dict[str, str] = Field(default_factory=dict, description="Additional annotations.")
     node_selector: dict[str, str] = Field(default_factory=dict, description="Labels that a Kubernetes node must have.")
     tolerations: list[Toleration] = Field(default_factory=list, description="Tolerations.")
     affinity: FreeForm | None = Field(
         default=None,
-        description="Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.",
+        description="Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes "
+        "nodes.",
     )
     topology_spread_constraints: list[TopologySpreadConstraint] = Field(
         default_factory=list,
@@ -71,9 +72,9 @@ class WorkerPodTemplate(CommonPodTemplate):
 
     resources: WorkerResources | None = Field(
         default=None,
-        description="Requests and limits of each worker. Amounts that aren't set are those of the chart's"
-        " `replays.resources`, or else requests of 100m CPU and 160Mi, and a limit of 320Mi. A lower memory limit is"
-        " refused.",
+        description="Requests and limits of each worker. Unset values come from the chart's `replays.resources`, or "
+        "default to requests of 100m CPU and 160Mi of memory, and a limit of 320Mi. A lower memory limit "
+        "is rejected.",
     )
     env: list[EnvVar] = Field(
         default_factory=list,
@@ -84,7 +85,8 @@ class WorkerPodTemplate(CommonPodTemplate):
             "x-kubernetes-validations": [
                 cel(
                     _free_of(WORKER_PREFIXES),
-                    f"variables that begin with {', '.join(WORKER_PREFIXES)} decide what the worker runs, so only Sluice sets them: remove them from env",
+                    f"variables that start with {', '.join(WORKER_PREFIXES)} control which code the worker runs, so "
+                    "only Sluice may set them: remove them from env",
                 )
             ],
         },
@@ -97,12 +99,13 @@ class PodTemplate(CommonPodTemplate):
     model_config = rules(
         cel(
             "!has(self.volumeMounts) || self.volumeMounts.all(m, has(self.volumes) && self.volumes.exists(v, v.name == m.name))",
-            "volumeMounts names a volume that isn't in volumes of the same template: add it there",
+            "volumeMounts refers to a volume that isn't listed in volumes of the same template: add the volume there",
         ),
         *(
             cel(
                 f"!has(self.{containers}) || self.{containers}.all(c, !has(c.volumeMounts) || c.volumeMounts.all(m, has(self.volumes) && self.volumes.exists(v, v.name == m.name)))",
-                f"a container of {containers} mounts a volume that isn't in volumes of the same template: add it there",
+                f"a container in {containers} mounts a volume that isn't listed in volumes of the same template: add "
+                "the volume there",
             )
             for containers in _ALL_CONTAINERS
         ),
@@ -121,7 +124,9 @@ class PodTemplate(CommonPodTemplate):
             "x-kubernetes-validations": [
                 cel(
                     _free_of(OWN_VARIABLE_PREFIXES, OWN_VARIABLES),
-                    f"{', '.join(OWN_VARIABLES)} and variables that begin with {' or '.join(OWN_VARIABLE_PREFIXES)} are Sluice's: leave them out of env. Set the heap in jvm.heap, Java options in jvm.options, and Kafka's configuration in spec.config",
+                    f"{', '.join(OWN_VARIABLES)} and variables that start with {' or '.join(OWN_VARIABLE_PREFIXES)} "
+                    "are reserved for Sluice: remove them from env. Set the heap in jvm.heap, Java options in "
+                    "jvm.options, and Kafka's configuration in spec.config",
                 )
             ],
         },
@@ -129,7 +134,7 @@ class PodTemplate(CommonPodTemplate):
     volumes: list[Volume] = Field(
         default_factory=list,
         max_length=MAX_VOLUMES,
-        description="Further volumes.",
+        description="Additional volumes.",
         json_schema_extra=list_map_keys("name"),
     )
     volume_mounts: list[KafkaVolumeMount] = Field(
@@ -141,7 +146,8 @@ class PodTemplate(CommonPodTemplate):
     sidecars: list[Container] = Field(
         default_factory=list,
         max_length=MAX_CONTAINERS,
-        description="Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, even if these containers aren't running.",
+        description="Containers that run alongside Kafka. Kafka serves clients, and Sluice restarts nodes, even if "
+        "these containers aren't running.",
         json_schema_extra=list_map_keys("name"),
     )
     init_containers: list[Container] = Field(
@@ -152,7 +158,8 @@ class PodTemplate(CommonPodTemplate):
     )
     automount_service_account_token: bool | None = Field(
         default=None,
-        description="Whether the pods get a token for the Kubernetes API, which Vault's agent needs, for example. Default: false.",
+        description="Whether a token for the Kubernetes API is mounted in the pods. Vault's agent needs one, for "
+        "example. Default: false.",
     )
 
 
@@ -179,7 +186,8 @@ CLUSTER_RULES: Final = (
     ),
     cel(
         f"!has(self.nodePools) || !has(oldSelf.nodePools) || self.nodePools.all(n, oldSelf.nodePools.all(o, o.name != n.name || {_user('self', 'n')} == {_user('oldSelf', 'o')}))",
-        "template.securityContext.runAsUser can't be changed: the files on the volumes belong to the user that the pool began with. Restore the former value. To run brokers as another user, add another pool",
+        "template.securityContext.runAsUser can't be changed, because the files on the volumes belong to the user "
+        "that the pool was created with. Restore the previous value. To run brokers as another user, add another pool",
     ),
 )
 """Rules on templates that need the rest of a cluster's spec."""

@@ -37,8 +37,8 @@ class WorkerResources(ResourceRequirements):
         requests, limits = _parse_amounts("requests", self.requests), _parse_amounts("limits", self.limits)
         if "memory" in limits and limits["memory"] < parse_quantity(LEAST_WORKER_MEMORY):
             raise ValueError(
-                f"limits.memory is {(self.limits or {})['memory']}, and Kubernetes would kill a worker whose buffers"
-                f" are full: set at least {LEAST_WORKER_MEMORY}"
+                f"limits.memory is {(self.limits or {})['memory']}, which is too low: Kubernetes would kill a worker "
+                f"whose buffers are full. Set at least {LEAST_WORKER_MEMORY}"
             )
         for name, amount in requests.items():
             if amount > limits.get(name, amount):
@@ -59,13 +59,13 @@ def _parse_amounts(part: str, amounts: Mapping[str, Any] | None) -> dict[str, De
     parsed = {}
     for name, value in (amounts or {}).items():
         if not _RESOURCE.fullmatch(name):
-            raise ValueError(f"{part}.{name} is no resource of Kubernetes: write cpu, memory or ephemeral-storage")
+            raise ValueError(f"{part}.{name} isn't a Kubernetes resource: use cpu, memory or ephemeral-storage")
         try:
             parsed[name] = parse_quantity(value)
         except ValueError:
             raise ValueError(
-                f"{part}.{name} is {value}, which is no quantity of Kubernetes: write 500m or 2 for processors, 512Mi"
-                " or 2Gi for memory"
+                f"{part}.{name} is {value}, which isn't a valid Kubernetes quantity: use values such as 500m or 2 for "
+                "CPU, and 512Mi or 2Gi for memory"
             ) from None
     return parsed
 

@@ -22,8 +22,8 @@ WorkloadName = Annotated[
         max_length=270,
         pattern=rf"^({'|'.join(RESOURCES)})/[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
         json_schema_extra=pattern_message(
-            "write Deployment/NAME, StatefulSet/NAME or DaemonSet/NAME, with the name of a workload in the User's"
-            " namespace"
+            "use the form Deployment/NAME, StatefulSet/NAME or DaemonSet/NAME, with the name of a workload in the "
+            "User's namespace"
         ),
     ),
 ]
@@ -37,7 +37,7 @@ class RestartWindow(MaintenanceWindow):
         min_length=1,
         max_length=64,
         json_schema_extra=omit_default(),
-        description="Time zone of `schedule` by its IANA name, such as `Europe/Berlin`.",
+        description="Time zone of `schedule` as an IANA name, such as `Europe/Berlin`.",
     )
 
 
@@ -59,26 +59,29 @@ class Restart(Model):
     state: RestartState = Field(
         description="State of the workload's restart. `UpToDate`: no restart is due. `Manual`: Sluice doesn't restart the workload, so you have to."
     )
-    message: str | None = Field(default=None, description="What the workload waits for, or what to do.")
+    message: str | None = Field(default=None, description="What the workload is waiting for, or what you need to do.")
     credentials: str | None = Field(
         default=None,
-        description="Digest of the user name and the certificates that Sluice last saw in the Secret. No password or key goes into it.",
+        description="Digest of the user name and the certificates that Sluice last saw in the Secret. It includes no "
+        "password or private key.",
     )
     login: str | None = Field(
-        default=None, description="User name that the Secret had when the workload was last up to date."
+        default=None, description="User name in the Secret when the workload was last up to date."
     )
     due_since: Timestamp | None = Field(
-        default=None, description="When Sluice saw the change of the Secret that makes a restart necessary."
+        default=None, description="When Sluice detected the change to the Secret that requires a restart."
     )
     urgent: bool | None = Field(
         default=None,
-        description="True if the restart doesn't wait for the next of `spec.restartWindows`, because the pods would fail before then.",
+        description="True if the restart doesn't wait for the next window in `spec.restartWindows`, because the pods "
+        "would fail before then.",
     )
     withheld: bool | None = Field(
         default=None,
-        description="True if Sluice doesn't restart the workload, because the user who revoked the credentials has no right to restart it.",
+        description="True if Sluice doesn't restart the workload, because the person who revoked the credentials "
+        "isn't permitted to restart it.",
     )
-    attempts: int | None = Field(default=None, description="How often Sluice has begun the restart that is due.")
+    attempts: int | None = Field(default=None, description="How many times Sluice has started the pending restart.")
     updated_pods: int | None = Field(default=None, description="Pods that the rollout has replaced.")
-    progress_at: Timestamp | None = Field(default=None, description="When the rollout began, or last replaced a pod.")
+    progress_at: Timestamp | None = Field(default=None, description="When the rollout started, or last replaced a pod.")
     restarted_at: Timestamp | None = Field(default=None, description="When the last restart was rolled out.")

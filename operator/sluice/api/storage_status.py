@@ -24,11 +24,13 @@ class BrokerStorage(Model):
 
     broker: int = Field(description="Kafka's node id.")
     room: Room = Field(
-        description="State of the disk's free space. `Low`: less than a tenth is free, or the disk will be full within six hours at its present growth. `Filling`: it will be full within three days. `Enough`: neither applies."
+        description="State of the disk's free space. `Low`: less than 10 % is free, or the disk will be full within "
+        "six hours at its current growth rate. `Filling`: it will be full within three days. `Enough`: "
+        "neither applies."
     )
     size: str = Field(description="Size of the volume.")
     used: str = Field(
-        description="How much of the disk was used when Sluice last updated this entry; metrics have the present number."
+        description="Disk usage when Sluice last updated this entry. The metrics report the current usage."
     )
     full_at: str | None = Field(
         default=None,
@@ -41,7 +43,7 @@ class BrokerStrayFolders(Model):
 
     broker: int = Field(description="Kafka's node id.")
     folders: int | None = Field(
-        default=None, description="Number of stray folders at the last check; missing if Sluice hasn't seen any."
+        default=None, description="Number of stray folders at the last check. Not set if Sluice hasn't seen any."
     )
     size: str | None = Field(default=None, description="Size of the records in these folders.")
     message: str = Field(description="Why the folders still exist, or why Sluice can't see them.")

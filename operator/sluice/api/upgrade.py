@@ -14,14 +14,17 @@ RETRY_ANNOTATION = f"{GROUP}/upgrade-retry"
 FINALIZE_ANNOTATION = f"{GROUP}/upgrade-finalize"
 """A new token in it raises the feature levels that upgrades have left."""
 
-_SOAK = "Seconds for which upgraded nodes are watched after they are ready"
+_SOAK = "Seconds for which upgraded nodes are observed after they are ready"
 
 
 class Step(Model):
     """Some of the brokers, upgraded before the next ones are."""
 
     model_config = rules(
-        cel("has(self.count) != has(self.percent)", "set either count or percent: how many brokers this step upgrades")
+        cel(
+            "has(self.count) != has(self.percent)",
+            "set either count or percent, to specify how many brokers this step upgrades",
+        )
     )
 
     count: int | None = Field(default=None, ge=1, le=10_000, description="Number of brokers.")
@@ -41,12 +44,14 @@ class Canary(Model):
         default=60,
         ge=0,
         le=604_800,
-        description=f"{_SOAK}. This applies to the first node, and also to the first broker if the first node is no broker. 0: no pause and no analysis.",
+        description=f"{_SOAK}. This applies to the first node, and also to the first broker if the first node isn't a "
+        "broker. 0: no pause and no analysis.",
     )
     steps: list[Step] = Field(
         default_factory=list,
         max_length=20,
-        description="Steps in which the other brokers are upgraded. Brokers beyond these steps follow one after the other, without a pause.",
+        description="Steps in which the other brokers are upgraded. Brokers that these steps don't cover are upgraded "
+        "one at a time, without a pause.",
     )
 
 
@@ -71,14 +76,21 @@ class Upgrade(Model):
         default=600,
         ge=10,
         le=604_800,
-        description="Seconds within which an upgraded node must be ready, with all of its replicas in sync. The same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the upgrade is rolled back. The time begins again whenever the node makes progress in recovering its logs or in catching up. It doesn't run while the node waits for something that the upgrade hasn't caused, such as a machine.",
+        description="Seconds within which an upgraded node must be ready, with all of its replicas in sync. The same "
+        "limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the "
+        "upgrade is rolled back. The timer restarts whenever the node makes progress in recovering its "
+        "logs or catching up. It doesn't run while the node waits for something unrelated to the upgrade, "
+        "such as a Kubernetes node.",
     )
     analysis: Analysis = Field(
         default=Analysis(), description="Criteria by which Sluice decides that an upgrade has failed."
     )
     finalize: Finalize = Field(
         default=Finalize.MANUAL,
-        description=f"When feature levels are raised after an upgrade to another version. `Manual`: when you ask for it, with `kubectl sluice upgrade finalize` or a new value of the annotation `{FINALIZE_ANNOTATION}`. `AfterSoak`: after the last soak. Once the levels are raised, you can't go back to the older version.",
+        description="When feature levels are raised after an upgrade to another version. `Manual`: when you request "
+        "it, with `kubectl sluice upgrade finalize` or a new value of the annotation "
+        f"`{FINALIZE_ANNOTATION}`. `AfterSoak`: after the last soak. Once the levels are raised, you "
+        "can't return to the older version.",
     )
 
 
@@ -103,39 +115,45 @@ class UpgradedNode(Model):
     """A node that runs what is upgraded to."""
 
     id: int = Field(description="Kafka's node id.")
-    since: str = Field(description="When the node's upgrade began.")
+    since: str = Field(description="When the node's upgrade started.")
     ready: bool = Field(default=False, description="Whether the node was ready at the latest check.")
     interruptions: int = Field(
         default=0,
-        description="How often the node has ceased to be ready since it was upgraded, or since the last soak. Evictions and lost machines don't count.",
+        description="How many times the node has become unready since it was upgraded, or since the last soak. "
+        "Evictions and lost Kubernetes nodes aren't counted.",
     )
     hopeless_since: str | None = Field(
         default=None,
-        description="Since when the node has been crashing, or unable to pull its image. Missing otherwise.",
+        description="When the node started crashing, or failing to pull its image. Not set otherwise.",
     )
     behind_since: str | None = Field(
         default=None,
-        description="Since when the node has been ready without catching up with the other nodes, or making progress in that. Missing once it has caught up.",
+        description="Since when the node has been ready, but has made no progress in catching up with the other "
+        "nodes. Not set once it has caught up.",
     )
     caught_up: bool | None = Field(
         default=None, description="Whether the node has caught up with the other nodes since it was upgraded."
     )
     replicas_behind: int | None = Field(
         default=None,
-        description="Number of the node's replicas that weren't in sync at `behindSince`. If it falls, the node is making progress.",
+        description="Number of the node's replicas that weren't in sync at `behindSince`. A falling number means that "
+        "the node is making progress.",
     )
     was_ready: bool | None = Field(
         default=None, description="True if the node has been ready since it was upgraded, and then became unready."
     )
     waits_for: str | None = Field(
         default=None,
-        description="What the node is waiting for, if the upgrade isn't the cause. The upgrade isn't rolled back for that.",
+        description="What the node is waiting for, if the cause is unrelated to the upgrade. Such a wait doesn't "
+        "cause a rollback.",
     )
     waited_until: str | None = Field(
-        default=None, description="When the latest such wait ended. The progress deadline counts from then."
+        default=None,
+        description="When the node last stopped waiting for something unrelated to the upgrade. The progress deadline "
+        "is measured from this time.",
     )
     excused_crash: str | None = Field(
-        default=None, description="When the node's container last ended for a cause other than the upgrade."
+        default=None, description="When the node's container last exited for a reason unrelated to the upgrade."
     )
 
 
@@ -146,10 +164,10 @@ class UpgradeBaseline(Model):
         default_factory=dict, description="Median latency of the probe before the upgrade, by operation."
     )
     busy_percent: dict[str, int] = Field(
-        default_factory=dict, description="Median percentage of time that request handlers were busy, by nodes' roles."
+        default_factory=dict, description="Median percentage of time that request handlers were busy, by node role."
     )
     gc_percent: dict[str, int] = Field(
-        default_factory=dict, description="Median percentage of time in garbage collections, by nodes' roles."
+        default_factory=dict, description="Median percentage of time spent in garbage collection, by node role."
     )
 
 
@@ -157,10 +175,11 @@ class FeatureChange(Model):
     """A feature level that can be raised, now that every node runs the new version."""
 
     name: str = Field(description="Name of the feature.")
-    level: int = Field(description="Level that is finalized now.")
+    level: int = Field(description="Currently finalized level.")
     to: int = Field(description="Level to which the feature can be raised.")
     irreversible: bool = Field(
-        description="True if the level can't be lowered again, so that no older version can run the cluster any more."
+        description="True if the level can't be lowered again, so that older Kafka versions can no longer run the "
+        "cluster."
     )
 
 
@@ -168,20 +187,25 @@ class UpgradeStatus(Model):
     """The latest upgrade: of version, image, static configuration or pod template."""
 
     phase: UpgradePhase = Field(
-        description="`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn't tried again until the spec changes), `Reverted` (the spec no longer asks for it), or `Complete`."
+        description="`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn't retried until the spec changes), "
+        "`Reverted` (the change was removed from the spec), or `Complete`."
     )
     target: str = Field(
-        description="Goal of the upgrade, as two hashes: of the spec, and of the release of Sluice that creates the pods."
+        description="Target of the upgrade, as two hashes: one of the spec, and one of the Sluice release that "
+        "creates the pods."
     )
     what: str = Field(description="What the upgrade changes.")
     cause: UpgradeCause = Field(
         default=UpgradeCause.SPEC,
-        description="`Spec`: the spec has changed. `Release`: another release of Sluice creates other pods from the same spec; nodes are restarted in maintenance windows only, unless `atOnce` is true.",
+        description="`Spec`: the spec has changed. `Release`: another release of Sluice generates different pods from "
+        "the same spec. In that case, nodes restart only in maintenance windows, unless `atOnce` is true.",
     )
-    at_once: bool = Field(default=False, description="Whether somebody asked not to wait for a maintenance window.")
-    from_version: str | None = Field(default=None, description="Kafka version of the nodes when the upgrade began.")
+    at_once: bool = Field(
+        default=False, description="Whether a restart without waiting for a maintenance window was requested."
+    )
+    from_version: str | None = Field(default=None, description="Kafka version of the nodes when the upgrade started.")
     to_version: str | None = Field(default=None, description="Kafka version after the upgrade.")
-    started_at: str = Field(description="When the upgrade began, or went on with a changed spec.")
+    started_at: str = Field(description="When the upgrade started, or continued with a changed spec.")
     ended_at: str | None = Field(default=None, description="When the upgrade was completed or rolled back.")
     nodes: list[UpgradedNode] = Field(
         default_factory=list,
@@ -191,10 +215,11 @@ class UpgradeStatus(Model):
         default=0, description="Number of nodes that were upgraded when the latest soak ended successfully."
     )
     baseline: UpgradeBaseline | None = Field(
-        default=None, description="Latency and load of the nodes without the upgrade, as far as they were measured."
+        default=None, description="Latency and load of the nodes without the upgrade, if they were measured."
     )
     evidence: list[str] = Field(default_factory=list, description="Why the upgrade was rolled back.")
     retry: str | None = Field(
         default=None,
-        description=f"Value of the annotation `{RETRY_ANNOTATION}` when the upgrade began. Another value retries the upgrade.",
+        description=f"Value of the annotation `{RETRY_ANNOTATION}` when the upgrade started. Setting another value "
+        "retries the upgrade.",
     )

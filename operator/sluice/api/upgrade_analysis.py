@@ -19,19 +19,23 @@ class LoadLimits(Model):
 
     enabled: bool = Field(
         default=True,
-        description="Whether nodes are judged by their own metrics, which the operator reads from port 9404 of their pods. If the operator can't read them, upgrades pause.",
+        description="Whether the analysis uses the nodes' own metrics, which the operator reads from port 9404 of "
+        "their pods. If the operator can't read the metrics, upgrades pause.",
     )
     min_idle_percent: int = Field(
         default=10,
         ge=0,
         le=100,
-        description="Lowest percentage of time that the request handlers of an upgraded node must be idle, as in Kafka's `RequestHandlerAvgIdlePercent`. A node passes if it does about as well as the nodes without the upgrade.",
+        description="Minimum percentage of time that the request handlers of an upgraded node must be idle, as in "
+        "Kafka's `RequestHandlerAvgIdlePercent`. A node also passes if it performs about as well as the "
+        "nodes without the upgrade.",
     )
     max_gc_percent: int = Field(
         default=20,
         ge=0,
         le=100,
-        description="Highest percentage of time that an upgraded node may spend in garbage collections. A node passes if it does about as well as the nodes without the upgrade.",
+        description="Maximum percentage of time that an upgraded node may spend in garbage collection. A node also "
+        "passes if it performs about as well as the nodes without the upgrade.",
     )
     max_percent_of_others: int = Field(
         default=300,
@@ -46,21 +50,28 @@ class Query(Model):
 
     model_config = rules(
         cel("has(self.min) || has(self.max)", "set min, max or both: without a limit, every result would pass"),
-        cel("!has(self.min) || !has(self.max) || self.min <= self.max", "min is above max: no result could pass"),
+        cel("!has(self.min) || !has(self.max) || self.min <= self.max", "min is above max, so no result could pass"),
     )
 
-    name: str = Field(min_length=1, max_length=63, description="What is measured, in words of your own.")
+    name: str = Field(
+        min_length=1, max_length=63, description="A name of your choice that describes what the query measures."
+    )
     query: str = Field(
         min_length=1,
         max_length=4096,
         pattern=_TEMPLATE,
         json_schema_extra=pattern_message(
-            f"query may have {', '.join(f'{{{{ {name} }}}}' for name in PLACEHOLDERS)} in double braces, and no other template"
+            f"query may contain only these placeholders: {', '.join(f'{{{{ {name} }}}}' for name in PLACEHOLDERS)}"
         ),
-        description="PromQL whose answer is one number, or several that all have to be within the limits. `{{ pod }}` and `{{ node }}` stand for the pod and the node id of an upgraded broker: a query with one of them runs once for each such broker. `{{ others }}` is an expression for `=~` that matches the pods of brokers that aren't upgraded; in the last soak there are no such brokers, so a query that uses it doesn't run. `{{ namespace }}` and `{{ cluster }}` stand for the cluster's namespace and name.",
+        description="PromQL query that returns one or more numbers, all of which must be within the limits. "
+        "`{{ pod }}` and `{{ node }}` are replaced by the pod and the node id of an upgraded broker, and "
+        "a query that uses them runs once for each upgraded broker. `{{ others }}` is a pattern for `=~` "
+        "that matches the pods of brokers that aren't upgraded. A query that uses it is skipped in the "
+        "last soak, when all brokers are upgraded. `{{ namespace }}` and `{{ cluster }}` are replaced by "
+        "the cluster's namespace and name.",
     )
-    min: float | None = Field(default=None, description="Lowest good value.")
-    max: float | None = Field(default=None, description="Highest good value.")
+    min: float | None = Field(default=None, description="Lowest acceptable value.")
+    max: float | None = Field(default=None, description="Highest acceptable value.")
 
 
 class Prometheus(Model):
@@ -85,7 +96,8 @@ class Prometheus(Model):
         default=10,
         ge=1,
         le=3600,
-        description="Seconds between two runs of each query in a soak. Three good answers are needed, so a soak lasts at least two such intervals.",
+        description="Seconds between two runs of each query in a soak. Three acceptable results are required, so a "
+        "soak lasts at least two intervals.",
     )
     queries: list[Query] = Field(
         min_length=1,
@@ -102,24 +114,28 @@ class Analysis(Model):
         default=2,
         ge=0,
         le=10_000,
-        description="Number of failures that a soak tolerates. Failures are counted separately for the probe through each upgraded broker, and for each query. A query fails if its answer is outside its limits.",
+        description="Number of failures that a soak tolerates. Failures are counted separately for the probe through "
+        "each upgraded broker, and for each query. A query fails if its result is outside its limits.",
     )
     max_restarts: int = Field(
-        default=0, ge=0, le=1000, description="Restarts of the container of an upgraded node that are tolerated."
+        default=0, ge=0, le=1000, description="Number of container restarts that are tolerated on an upgraded node."
     )
     max_latency_millis: int = Field(
         default=1000,
         ge=1,
         le=3_600_000,
-        description="Largest median latency of each of the probe's operations (produce, commit, end to end) through an upgraded broker, in milliseconds. It is measured in the second half of a soak, because brokers that have just started are slower for a while.",
+        description="Maximum median latency of each of the probe's operations (produce, commit, end to end) through "
+        "an upgraded broker, in milliseconds. It is measured in the second half of a soak, because "
+        "brokers that have just started are slower for a while.",
     )
     max_latency_percent: int = Field(
         default=300,
         ge=100,
         le=1_000_000,
-        description="Largest median latency through an upgraded broker, in percent of the median through brokers that aren't upgraded, in the same time. Medians below 50 ms are never too large.",
+        description="Maximum median latency through an upgraded broker, as a percentage of the median through the "
+        "brokers that aren't upgraded, in the same period. Medians below 50 ms always pass.",
     )
     load: LoadLimits = Field(default=LoadLimits(), description="Limits for the metrics of an upgraded node.")
     prometheus: Prometheus | None = Field(
-        default=None, description="Prometheus queries of your own, by which an upgrade is judged as well."
+        default=None, description="Your own Prometheus queries, which an upgrade must also pass."
     )

@@ -21,8 +21,8 @@ async def run_rebalance(kube: Kube, name: str, namespace: str) -> int:
         return print_failure(refusal)
     await annotate_resource(kube, cluster, {REBALANCE_ANNOTATION: new_request_token()})
     typer.echo(
-        f"{name}: replicas will be balanced over its brokers. To stop that: kubectl -n {namespace} "
-        f"annotate messagingcluster.sluice.dev {name} {REBALANCE_ANNOTATION}-"
+        f"{name}: requested a rebalance of the replicas across all brokers. To stop the rebalance, run: kubectl -n "
+        f"{namespace} annotate messagingcluster.sluice.dev {name} {REBALANCE_ANNOTATION}-"
     )
     return 0
 
@@ -30,7 +30,7 @@ async def run_rebalance(kube: Kube, name: str, namespace: str) -> int:
 def explain_needless_rebalance(cluster: Cluster) -> str | None:
     """The reason that a rebalance would have no effect, or None."""
     if cluster.spec.external is not None:
-        return f"{cluster.name} is external: Sluice moves none of its replicas"
+        return f"{cluster.name} is external, and Sluice rebalances only the clusters that it runs"
     if any(node.transfer is Transfer.BALANCING for node in cluster.status.nodes):
         return f"the replicas of {cluster.name} are already being balanced"
     return None

@@ -61,9 +61,15 @@ def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | Non
             return f"{cluster.name} has not been upgraded, so there is nothing to retry"
         if latest.phase is UpgradePhase.ROLLED_BACK:
             return None
-        return f"the upgrade of {cluster.name} isn't rolled back ({latest.phase.value}), so there is nothing to retry"
+        return (
+            f"the upgrade of {cluster.name} isn't rolled back (its phase is {latest.phase.value}), so there is "
+            "nothing to retry"
+        )
     if latest is not None and is_upgrading(latest):
-        return f"an upgrade of {cluster.name} is under way ({latest.phase.value}): feature levels are raised after it"
+        return (
+            f"an upgrade of {cluster.name} is in progress ({latest.phase.value}). Run this command again when the "
+            "upgrade is complete"
+        )
     if not cluster.status.features:
         return f"{cluster.name} has no feature levels left to raise"
     return None
@@ -72,10 +78,20 @@ def explain_needless_upgrade_act(act: UpgradeAct, cluster: Cluster) -> str | Non
 def describe_upgrade_request(act: UpgradeAct, cluster: Cluster) -> str:
     """The message that confirms a requested upgrade action."""
     if act is UpgradeAct.ROLL:
-        return "the restart no longer waits for a maintenance window; it still begins with the canary"
+        return (
+            "requested a rolling restart without waiting for a maintenance window. One node restarts first, as the "
+            "canary"
+        )
     if act is UpgradeAct.RETRY:
-        return "the upgrade is tried again; kubectl get messagingcluster.sluice.dev -o yaml shows its progress"
+        return (
+            "requested a retry of the upgrade. To follow its progress, run: kubectl get messagingcluster.sluice.dev "
+            "-o yaml"
+        )
     levels = ", ".join(f"{feature.name} {feature.level} → {feature.to}" for feature in cluster.status.features)
     final = [feature.name for feature in cluster.status.features if feature.irreversible]
-    back = f"; {', '.join(final)} can't be lowered again, and you can't go back to an older Kafka" if final else ""
-    return f"asked to raise {levels}{back}"
+    back = (
+        (f". {', '.join(final)} can't be lowered again, so you can't return to an older Kafka version afterwards")
+        if final
+        else ""
+    )
+    return f"requested higher feature levels: {levels}{back}"

@@ -34,9 +34,9 @@ class RestartPermission:
 
     def describe_next_chance(self) -> str:
         """The next opportunity for maintenance, in words."""
-        now = f"at once if you run kubectl sluice upgrade roll (it gives the annotation {ROLL_ANNOTATION} a new value)"
+        now = f"when you run kubectl sluice upgrade roll (which sets the annotation {ROLL_ANNOTATION} to a new value)"
         if self.opens is None:
-            return f"{now}, since no maintenance window is coming (spec.maintenanceWindows)"
+            return f"only {now}, because no maintenance window is scheduled in spec.maintenanceWindows"
         return f"in the maintenance window that opens at {self.opens:%Y-%m-%dT%H:%MZ}, or {now}"
 
 
@@ -79,7 +79,7 @@ def _find_window_error(window: MaintenanceWindow) -> str | None:
         if _next_opening(window, datetime.now(UTC)) is None:
             return f"schedule {window.schedule} never occurs: correct the day or the month"
     except CronSimError as error:
-        return f"schedule {window.schedule}: {str(error).lower()}"
+        return f"schedule {window.schedule} is invalid: {str(error).lower()}"
     return None
 
 

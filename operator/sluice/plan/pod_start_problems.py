@@ -53,13 +53,13 @@ def explain_wait(pod: Body, container: str, events: Iterable[Body]) -> str:
     lasting = {row["name"] for row in (pod.get("spec") or {}).get("initContainers") or () if row.get("restartPolicy")}
     for entry in before:
         if "running" in (entry.get("state") or {}) and not (entry["name"] in lasting and entry.get("started")):
-            return f"waits for its init container {entry['name']}"
+            return f"is waiting for its init container {entry['name']}"
     if warnings := [event for event in events if event.get("type") == "Warning"]:
         newest = max(warnings, key=_last_seen)
         return f"hasn't started: {newest.get('reason')}: {_note(newest)}"
     if not (pod.get("spec") or {}).get("nodeName"):
         return "hasn't been scheduled yet"
-    return "hasn't started yet: its Events say what it waits for"
+    return "hasn't started yet: check its Events for the reason"
 
 
 def find_refusal(events: Iterable[Body]) -> str | None:

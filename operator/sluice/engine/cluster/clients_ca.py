@@ -101,9 +101,9 @@ class ClientsIssuer:
             self._context.enqueue(key_of(body))
         if issuer.former:
             message = (
-                "new certificates of Users are signed by the new CA. Existing ones stay valid until they expire, the "
-                f"last on {max(issuer.former.values()):%Y-%m-%d}. To have Kafka reject them now, empty Secret "
-                f"{self._name}"
+                "the new clients' CA now signs the certificates of Users. Existing certificates remain valid until "
+                f"they expire, at the latest on {max(issuer.former.values()):%Y-%m-%d}. To make Kafka reject them "
+                f"now, empty Secret {self._name}"
             )
             self._context.events.publish(cluster, "Normal", Reason.AUTHORITY_REPLACED, message)
 
@@ -113,6 +113,6 @@ def describe_further_cas(secret: str, wanted: KeyPair) -> list[str]:
     if not (subjects := list(pki.leaf_certificates(wanted.cert_pem).values())[1:]):
         return []
     return [
-        f"brokers also accept certificates of {name_items('CA', subjects)}, even with the name of a super user: remove "
-        f"them from ca.crt of Secret {secret}, unless you need that"
+        f"brokers also accept client certificates signed by {name_items('CA', subjects)}, even if they contain the "
+        f"name of a super user. Unless you intend that, remove the additional CAs from ca.crt in Secret {secret}"
     ]

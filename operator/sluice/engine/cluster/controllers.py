@@ -52,13 +52,14 @@ async def change_voters(
             if isinstance(step, AddVoter):
                 to = wanted[step.controller]
                 await admin.add_voter(step.controller, step.directory_id, (names.CONTROLLER_LISTENER, to.host, to.port))
-                changes.append(f"{to.name} votes among the controllers now")
+                changes.append(f"{to.name} was added to the controller quorum as a voter")
             else:
                 await admin.remove_voter(step.controller, step.directory_id)
                 changes.append(
-                    f"{known[step.controller]} has an empty disk: it votes again as soon as it is caught up"
+                    f"{known[step.controller]} has an empty disk, so it was removed from the quorum's voters. It "
+                    "becomes a voter again as soon as it has caught up"
                     if step.controller in known
-                    else f"controller {step.controller} has stopped, and no longer votes"
+                    else f"controller {step.controller} has stopped, and was removed from the quorum's voters"
                 )
             quorum = await admin.describe_quorum()
     except KafkaError as error:  # an election, or a concurrent change of the voters

@@ -84,7 +84,7 @@ class ClusterData:
         marks = {labels.CLUSTER: cluster.name}
         nodes = await self._context.kube.list("apps/v1", "StatefulSet", cluster.namespace, marks)
         down = bool(nodes) and all(body["spec"].get("replicas") == 0 for body in nodes)
-        return "all nodes are stopped, since their StatefulSets are scaled to 0" if down else None
+        return ("all nodes are stopped, because their StatefulSets are scaled to 0") if down else None
 
     async def finalize(self, cluster: Cluster) -> None:
         """Delete or keep the data of a cluster that is being deleted, as its spec says now; then remove its finalizer.
@@ -102,14 +102,16 @@ class ClusterData:
             held = all_held_topics(self._context.index).within(cluster.key)
             if held:
                 _LOG.warning(
-                    "%s: its volumes and keys stay, because %s", cluster.key, name_items("topic", held, "are") + " held"
+                    "%s: keeping the cluster's volumes and credentials, because %s",
+                    cluster.key,
+                    name_items("topic", held, "are") + " under a RetentionHold",
                 )
             deletes = cluster.spec.deletion_policy is DeletionPolicy.DELETE
             if deletes and not held and not _is_orphaning(cluster, objects):
                 for body in [*_volumes(cluster, objects), *_secrets(objects)]:
                     if "deletionTimestamp" not in body["metadata"]:
                         what = f"{body['kind']} {body['metadata']['name']}"
-                        _LOG.warning("%s: %s is deleted: deletionPolicy is Delete", cluster.key, what)
+                        _LOG.warning("%s: deleting %s, because deletionPolicy is Delete", cluster.key, what)
                         await objects.delete(body)
             else:
                 await _disown(objects)

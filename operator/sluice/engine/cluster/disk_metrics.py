@@ -104,7 +104,7 @@ async def _measure_lags(cluster: Cluster, snapshot: KafkaSnapshot, brokers: Coll
         try:
             ends[broker] = await snapshot.admin.log_end_offsets(broker, partitions)
         except KafkaUnreachableError as error:
-            _LOG.info("%s: the replication lag on broker %d isn't known: %s", cluster.key, broker, error.message)
+            _LOG.info("%s: can't read the replication lag on broker %d: %s", cluster.key, broker, error.message)
     return {
         (cluster.namespace, cluster.name, str(broker), topic): float(lag)
         for (broker, topic), lag in largest_lags(lagging, ends).items()

@@ -108,7 +108,10 @@ async def _set_thread_counts(
         settings = await _look_again(admin, serving)
         if settings.silent:
             break
-    message = "Sluice is changing the brokers' thread counts to those of spec.config, in steps that Kafka accepts"
+    message = (
+        "Sluice is changing the brokers' thread counts to the values in spec.config. This takes several steps, "
+        "because Kafka can at most double or halve a count at a time"
+    )
     return settings, [*problems, Problem(Reason.SETTINGS_NOT_IN_EFFECT, message, waiting=True)]
 
 
@@ -117,8 +120,8 @@ def _report_dropped_defaults(context: Context, cluster: Cluster, settings: Broke
     for broker, keys in settings.ignored.items():
         if thread_counts.KAFKA_DEFAULTS.keys() & set(keys):
             message = (
-                f"broker {broker} ignored the cluster's settings, because it started with other thread counts: "
-                f"{settings.describe(broker, keys)}. Sluice repairs this now, without a restart"
+                f"broker {broker} ignored the cluster's settings, because it started with different thread counts: "
+                f"{settings.describe(broker, keys)}. Sluice is fixing this without a restart"
             )
             context.events.publish(cluster, "Warning", Reason.SETTINGS_NOT_IN_EFFECT, message)
 
@@ -153,13 +156,16 @@ async def _set_defaults(
             continue
         changed = True
         if shortens:
-            message = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(verdict.cuts)}"
+            message = (
+                "Sluice shortened the default retention as confirmed in spec.allowShorterRetention, so Kafka will "
+                f"delete records: {', '.join(verdict.cuts)}"
+            )
             context.events.publish(cluster, "Warning", "RetentionShortened", message)
     return changed, problems
 
 
 def _describe_refusal(error: KafkaRefusedError) -> Problem:
-    return Problem(error.reason, f"Kafka refuses spec.config: {error.message}")
+    return Problem(error.reason, f"Kafka rejected spec.config: {error.message}")
 
 
 async def _audit_shortening(context: Context, cluster: Cluster, admin: KafkaAdmin, verdict: DefaultsVerdict) -> None:

@@ -27,7 +27,9 @@ from sluice.plan.problem import Problem
 _CLAIM: Final = "PersistentVolumeClaim"
 _SECONDS: Final = 3.0
 """Timeout for the API server during admission. After a timeout, the cluster's condition reports problems later."""
-NO_VOLUMES: Final = Problem(Reason.NOT_ENCRYPTED, "Sluice adds no node while a new one would lack an encrypted volume")
+NO_VOLUMES: Final = Problem(
+    Reason.NOT_ENCRYPTED, "Sluice doesn't add nodes until it can create encrypted volumes for them"
+)
 
 
 @dataclass(frozen=True)
@@ -64,7 +66,7 @@ async def assess_encryption(objects: ClusterObjects) -> PoolEncryption:
     encryption = PoolEncryption(await _verdicts(objects.kube, objects.cluster.spec.node_pools or (), claims))
     if not claims and not objects.all("StatefulSet") and encryption.problems:
         message = ". ".join(problem.message for problem in encryption.problems)
-        raise UserError(Reason.NOT_ENCRYPTED, f"{message}. Until then Sluice creates no node")
+        raise UserError(Reason.NOT_ENCRYPTED, f"{message}. Sluice creates no nodes until this is fixed")
     return encryption
 
 
@@ -83,7 +85,10 @@ async def check_encryption(
         async with asyncio.timeout(_SECONDS):
             verdicts = await _verdicts(kube, list(pools.values()), await kube.list("v1", _CLAIM, namespace, ours))
     except (KubeError, TimeoutError):
-        return [], ["Sluice couldn't check storage.encryption now: look at the cluster's condition Ready"]
+        return [], [
+            "Sluice couldn't verify storage.encryption during admission: check the cluster's Ready condition for the "
+            "result"
+        ]
     return list_encryption_problems(verdicts, pools, None if old is None else find_encrypted_pools(old))
 
 

@@ -63,7 +63,7 @@ _OWN_TOPICS: Final = (
     (CapabilityTrial.CREATE_JOURNAL, audit.TOPIC, audit.CONFIG),
     (CapabilityTrial.CREATE_SNAPSHOTS, group_snapshots.TOPIC, group_snapshots.CONFIG),
 )
-_NO_PROBE: Final = f"Sluice tries settings on the probe's topic {PROBE_TOPIC}, and sees no such topic"
+_NO_PROBE: Final = f"Sluice tests settings on the probe's topic {PROBE_TOPIC}, but can't find that topic"
 SLOWED_USERS_SECONDS: Final = 2.0
 _LONGEST_DELAY: Final = timedelta(seconds=30)
 """Kafka may be gone for ever. Users that are still slowed afterwards say how to end that."""
@@ -111,8 +111,8 @@ def _warn_of_unknown_name(cluster: Cluster, settings: ConnectionSettings) -> lis
     if login is None or login.type is not ExternalAuthenticationType.OAUTHBEARER or own_names(settings):
         return []
     return [
-        "Its token doesn't name Sluice's own principal, so a User of that name could lock Sluice out: add the name to"
-        f" Secret {login.secret_name}, under the key username"
+        "Sluice can't determine its own principal from its token, so a User with the same name could lock Sluice out: "
+        f"add the principal's name to Secret {login.secret_name}, under the key username"
     ]
 
 
@@ -147,7 +147,7 @@ class KafkaSurveyor:
                     survey = await _Trials(self._context, admin).run(cluster, probe)
                     last = self._last[cluster.key] = _LastSurvey(now, inputs, assess_capabilities(survey))
         except (KafkaError, TimeoutError) as error:
-            logger.info("%s: Sluice can't find out now which features work: %r", cluster.key, error)
+            logger.info("%s: can't check which features work with this cluster right now: %r", cluster.key, error)
             return cluster.status.capabilities
         return last.capabilities
 
@@ -176,14 +176,16 @@ class _Trials:
         rights = await admin.describe_cluster()
         if not rights.may_alter_configs:
             self._refusals[CapabilityTrial.ALTER_CLUSTER_SETTINGS] = (
-                "Sluice isn't a super user, or Kafka doesn't report that"
+                "Sluice isn't a super user, or Kafka doesn't report whether it is"
             )
             if rights.lists_rights:
                 self._refusals[CapabilityTrial.ALTER_QUOTAS] = (
-                    "Sluice's own user lacks the right AlterConfigs on the cluster"
+                    "Sluice's own user doesn't have the AlterConfigs permission on the cluster"
                 )
         if not rights.may_alter:
-            self._refusals[CapabilityTrial.ALTER_CLUSTER] = "Sluice's own user lacks the right Alter on the cluster"
+            self._refusals[CapabilityTrial.ALTER_CLUSTER] = (
+                "Sluice's own user doesn't have the Alter permission on the cluster"
+            )
         if not read_only and find_lack(OWN_TOPICS, offer) is None:
             for trial, name, config in _OWN_TOPICS:
                 await self._ask(trial, self._try_topic(trial, InternalTopic(admin, self._fence, name, config)))
@@ -203,7 +205,7 @@ class _Trials:
             await asking
         except KafkaRefusedError as error:
             if error.code == "SECURITY_DISABLED":
-                self._refusals[CapabilityTrial.AUTHORIZER] = "this Kafka has no authorizer"
+                self._refusals[CapabilityTrial.AUTHORIZER] = "this Kafka cluster has no authorizer"
             elif error.code != NOT_OFFERED:
                 self._refusals.setdefault(trial, error.message)
         except KafkaUnreachableError as error:
@@ -216,7 +218,8 @@ class _Trials:
         error = (await self._admin.create_topics([NewTopic(_NOBODY, 1, 1, ())], validate_only=True)).get(_NOBODY)
         if error is not None and (error.code or "").endswith("_AUTHORIZATION_FAILED"):
             self._untried[CapabilityTrial.CREATE_TOPIC] = (
-                f"Sluice's own user lacks the right Create on a topic {_NOBODY}, and may have it on other names"
+                f"Sluice's own user doesn't have the Create permission for the test topic {_NOBODY}, but might have "
+                "it for other topic names"
             )
 
     async def _try_topic(self, trial: CapabilityTrial, topic: InternalTopic) -> None:
@@ -231,9 +234,9 @@ class _Trials:
             return
         error = (await self._admin.alter_topic_configs({PROBE_TOPIC: settings}, validate_only=True))[PROBE_TOPIC]
         if isinstance(error, KafkaRefusedError) and error.code not in SETTING_REFUSED:
-            self._untried[trial] = f"Sluice can't try settings on the probe's topic (AlterConfigs): {error.message}"
+            self._untried[trial] = f"Sluice can't test settings on the probe's topic (AlterConfigs): {error.message}"
         elif isinstance(error, KafkaRefusedError):
-            self._refusals[trial] = f"a trial of {', '.join(settings)} was refused: {error.message}"
+            self._refusals[trial] = f"Kafka rejected a dry run that sets {', '.join(settings)}: {error.message}"
         elif error is not None:
             raise error
 

@@ -38,7 +38,8 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> ClusterI
                     cluster,
                     "Warning",
                     Reason.IDENTITY_MISMATCH,
-                    "the identity Secret was missing: Sluice has created it again from the annotations of the volumes",
+                    "the Secret with the cluster's identity was missing, so Sluice recreated it from the annotations "
+                    "of the PersistentVolumeClaims",
                 )
             else:
                 new_identity = identity.make_identity(
@@ -56,9 +57,9 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> ClusterI
     if strangers:
         raise UserError(
             Reason.IDENTITY_MISMATCH,
-            f"the volumes hold data of Kafka cluster {', '.join(strangers)}, but the identity Secret is of cluster"
-            f" {stored.cluster_id}: restore the Secret {names.identity_secret(cluster.name)} that belongs to these"
-            " volumes, or delete the volumes if you don't need their data",
+            f"the volumes contain data of Kafka cluster {', '.join(strangers)}, but the identity Secret belongs to "
+            f"cluster {stored.cluster_id}. Restore the version of Secret {names.identity_secret(cluster.name)} that "
+            "matches these volumes, or delete the volumes if you don't need their data",
         )
     _refuse_moved(objects, stored)
     version = first_version(cluster.spec)

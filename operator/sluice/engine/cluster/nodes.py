@@ -211,7 +211,7 @@ class NodeBuilder:
             claim = self._objects.get("PersistentVolumeClaim", node.volume_claim) or body
             growing += [message] if (message := volumes.explain_pending_resize(claim, node.pool.storage.size)) else []
         if growing:
-            message = f"volumes are being resized, while Kafka keeps running: {'; '.join(growing[:_NAMED])}"
+            message = f"volumes are being resized while Kafka keeps running: {'; '.join(growing[:_NAMED])}"
             problems.append(Problem(Reason.GROWING_VOLUMES, message, waiting=True))
         return problems
 
@@ -225,8 +225,8 @@ class NodeBuilder:
                 except (ForbiddenError, InvalidError) as error:
                     return Problem(
                         Reason.INVALID_SPEC,
-                        f"the volume {node.volume_claim} can't grow to {size}; put storage.size back to "
-                        f"{volumes.size_of(claim)}, or use a storage class with allowVolumeExpansion for a new pool: "
+                        f"the volume {node.volume_claim} can't be expanded to {size}. Set storage.size back to "
+                        f"{volumes.size_of(claim)}, or add a pool whose storage class has allowVolumeExpansion: "
                         f"{error}",
                     )
         return None

@@ -42,16 +42,16 @@ def _explain_refusals(body: Mapping[str, Any]) -> Iterator[None]:
     except InvalidError as error:
         raise UserError(
             Reason.INVALID_SPEC,
-            f"Kubernetes refuses the {body['kind']} {body['metadata']['name']} that the spec asks for. Correct the "
-            f"fields that the error names: {error}",
+            f"Kubernetes rejected the {body['kind']} {body['metadata']['name']}, which Sluice generated from the "
+            f"spec. Correct the fields listed in this error: {error}",
         ) from error
     except ForbiddenError as error:
         if error.namespace_terminating or error.code != _FORBIDDEN:
             raise
         raise UserError(
             Reason.INVALID_SPEC,
-            f"Kubernetes forbids the {body['kind']} {body['metadata']['name']} that the spec asks for. Change the "
-            f"spec, or the policy, quota or right that the error names: {error}",
+            f"Kubernetes forbids the {body['kind']} {body['metadata']['name']}, which Sluice generated from the spec. "
+            f"Change the spec, or the policy, quota or permission that causes this error: {error}",
         ) from error
 
 
@@ -221,9 +221,9 @@ class ClusterObjects:
             what, marks = f"{body['kind']} {meta['name']}", ",".join(f"{k}={v}" for k, v in self._marks.items())
             raise UserError(
                 Reason.CONFLICT,
-                f"{what} already exists and doesn't belong to this cluster, which needs that name. Nothing was"
-                " changed. Delete it, or create the cluster with another name. If the cluster may take it over, add"
-                f" the labels {marks}",
+                f"{what} already exists and doesn't belong to this cluster, but the cluster needs an object with that "
+                "name. Nothing was changed. Delete the object, or create the cluster with another name. To let the "
+                f"cluster take over the object, add the labels {marks}",
             )
         stale = any(
             reference.get("kind") == self.cluster.key.kind and reference.get("uid") != self.cluster.uid
@@ -232,7 +232,8 @@ class ClusterObjects:
         if stale or "deletionTimestamp" in meta:
             raise WaitingError(
                 Reason.PROGRESSING,
-                f"{body['kind']} {meta['name']} is being deleted; it is created again when it is gone",
+                f"{body['kind']} {meta['name']} is being deleted. Sluice will recreate it when the deletion has "
+                "finished",
                 retry_after=2.0,
             )
 
@@ -245,6 +246,8 @@ async def record_identity(objects: ClusterObjects, changed: ClusterIdentity) -> 
     """Store a changed cluster identity in its Secret. Call this before any step that relies on the change."""
     body = objects.get("Secret", names.identity_secret(objects.cluster.name))
     if body is None:
-        raise UserError(Reason.IDENTITY_MISMATCH, "the identity Secret has been deleted meanwhile")
+        raise UserError(
+            Reason.IDENTITY_MISMATCH, "the Secret with the cluster's identity was deleted while Sluice was updating it"
+        )
     await objects.patch(body, {"data": encode_secret_data(changed.data())})
     return changed

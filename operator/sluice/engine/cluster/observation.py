@@ -171,7 +171,7 @@ async def explain_delays(objects: ClusterObjects, now: datetime) -> dict[str, st
         pod = objects.get("Pod", names.pod(name))
         if pod is None and stateful_set["spec"].get("replicas"):
             if refusal := find_refusal(await list_events(objects.kube, stateful_set)):
-                delays[name] = f"Kubernetes refuses its pod: {refusal} (retried at intervals of up to 17 minutes)"
+                delays[name] = f"Kubernetes rejected its pod: {refusal} (retried at intervals of up to 17 minutes)"
         elif pod is not None and is_late(pod, OWN_CONTAINER, now):
             delays[name] = f"its pod {explain_wait(pod, OWN_CONTAINER, await list_events(objects.kube, pod))}"
     return delays

@@ -87,8 +87,8 @@ async def _refusals(kube: Kube, trial: TemplateTrial) -> list[str]:
         unread = str(error.body.get("message", "")) if error.code == 400 else ""
         if _NO_QUANTITY in unread:  # Kubernetes doesn't say which
             return [
-                f"{trial.where}: a value in resources or sizeLimit isn't a Kubernetes quantity: write 64Mi or 1Gi"
-                " instead of 64MB or 1GB, and 500m for half a processor"
+                f"{trial.where}: a value in resources or sizeLimit isn't a Kubernetes quantity. Use 64Mi or 1Gi "
+                "instead of 64MB or 1GB, and 500m for half a CPU"
             ]
         unknown = _UNKNOWN.findall(unread)
         return [

@@ -272,7 +272,7 @@ class ClusterReconciler:
             try:
                 await write_template(objects, observed, step, self._context.clock())
             except UserError as error:
-                refused, decided = error, replace(decided, step=DeferRestarts(f"{step.node.name} isn't restarted"))
+                refused, decided = error, replace(decided, step=DeferRestarts(f"Sluice can't restart {step.node.name}"))
         if refused is None:
             return decided, []
         self._context.events.publish(cluster, "Warning", refused.reason, refused.message)
@@ -286,7 +286,7 @@ class ClusterReconciler:
             metrics.replace(cluster.key, metrics.roll_progress, {(cluster.namespace, cluster.name): now})
         match decided.step:
             case RestartNode() | AdvanceNode() as step:
-                message = ". ".join([f"{step.node.name} is restarted: {step.why}", *step.notes])
+                message = ". ".join([f"restarting {step.node.name}: {step.why}", *step.notes])
                 self._context.events.publish(cluster, "Normal", Reason.ROLLING, message)
                 await delete_former_pod(objects, step.node.name)
             case RecordUpgrade(status=changed, message=message, warning=warning) if message:

@@ -56,10 +56,10 @@ PHASES: Final = {
 """Reasons of conditions and Events, by the phase of an upgrade."""
 
 _TRANSFERS: Final = {
-    Transfer.DRAINING: "replicas are moved off",
-    Transfer.REPLACED: "other brokers have the replicas of",
-    Transfer.FILLING: "replicas are moved to",
-    Transfer.BALANCING: "replicas are being balanced over",
+    Transfer.DRAINING: "moving replicas off",
+    Transfer.REPLACED: "other brokers are taking over the replicas of",
+    Transfer.FILLING: "moving replicas to",
+    Transfer.BALANCING: "replicas are being balanced across",
 }
 _LOGINS_STAY: Final = (
     "spec.keys was removed, but nodes keep Sluice's Java classes for authentication, because Users' credentials and"
@@ -139,9 +139,9 @@ class ClusterReport:
         if view.upgrade is None or not view.rolled_back:
             return problems
         message = (
-            f"an upgrade ({view.upgrade.what}) was rolled back: {'; '.join(view.upgrade.evidence)}. Sluice doesn't try "
-            "it again until the spec changes. To retry the same upgrade, give the annotation "
-            f"{RETRY_ANNOTATION} a new value"
+            f"an upgrade ({view.upgrade.what}) was rolled back: {'; '.join(view.upgrade.evidence)}. Sluice doesn't "
+            f"try it again until the spec changes. To retry the same upgrade, set the annotation {RETRY_ANNOTATION} "
+            "to a new value"
         )
         return [*problems, Problem(Reason.UPGRADE_ROLLED_BACK, message)]
 
@@ -151,7 +151,7 @@ class ClusterReport:
         usual, suffix = self._phase()
         match step:
             case RestartNode(node=node, why=why) | AdvanceNode(node=node, why=why):
-                return usual, f"{node.name} is restarted: {why}{suffix}"
+                return usual, (f"restarting {node.name}: {why}{suffix}")
             case RestartWait(why=reasons, blocked=blocked):
                 reason = Reason.ROLL_BLOCKED if blocked and not self.observed.settling else usual
                 return reason, f"{self._describe_remaining()}; waiting: {'; '.join(reasons)}{suffix}"
@@ -166,7 +166,7 @@ class ClusterReport:
         pending = [step.why] if isinstance(step, DeferRestarts) else []
         nodes = [member.node for member in self.decided.view.members]
         unready = [
-            f"{node.name}: {node.trouble or 'it runs, but has not joined Kafka as a broker yet'}"
+            f"{node.name}: {node.trouble or 'it is running, but has not registered as a broker yet'}"
             for node in nodes
             if node.health is not NodeHealth.READY or node.id in self.kafka.fenced
         ]
@@ -178,7 +178,9 @@ class ClusterReport:
         if self.kafka.unreachable and not self.kafka.brief_outage:
             return Reason.KAFKA_UNREACHABLE, self.kafka.unreachable
         if not identity.bootstrapped:
-            return Reason.CREATING_NODES, "the nodes run, but the controllers' first quorum isn't complete yet"
+            return Reason.CREATING_NODES, (
+                "the nodes are running, but the controllers haven't formed their initial quorum yet"
+            )
         runs = f"{format_count(len(nodes), 'node', 'run')} Kafka {identity.version}"
         return None, "; ".join([runs, *pending, *self.describe_transfers()])
 
@@ -222,7 +224,7 @@ class ClusterReport:
         upgrade = self.decided.view.upgrade
         if upgrade is None or not assignments.is_upgrading(upgrade):
             return Reason.ROLLING, ""
-        suffix = f" (rolled back: {'; '.join(upgrade.evidence)})" if upgrade.evidence else ""
+        suffix = (f" (rolling back: {'; '.join(upgrade.evidence)})") if upgrade.evidence else ""
         return PHASES[upgrade.phase], suffix
 
     def _describe_remaining(self) -> str:

@@ -120,7 +120,10 @@ async def check_zones(
         async with asyncio.timeout(_ADMISSION_SECONDS):
             refusals = await _list_refusals(kube, body["metadata"]["namespace"], body["metadata"]["name"], changed, now)
     except (KubeError, TimeoutError):
-        return [], ["Sluice couldn't compare zones with the volumes now: look at the cluster's condition Ready"]
+        return [], [
+            "Sluice couldn't compare zones with the existing volumes during admission: check the cluster's Ready "
+            "condition for the result"
+        ]
     return ([], refusals) if old is None else (refusals, [])
 
 

@@ -214,7 +214,7 @@ class Prober:
         except Exception as error:  # a probe that ended would look like a cluster that has none
             self._metrics.errors.labels(probe.key.namespace, probe.key.name, NO_BROKER, INTERNAL).inc()
             if INTERNAL not in probe.failing:
-                logger.error("probe of %s: a fault of its own, it goes on: %s", probe.key, error, exc_info=error)
+                logger.error("probe of %s: internal error, will try again: %s", probe.key, error, exc_info=error)
             probe.failing.add(INTERNAL)
             probe.checked_at = None
 
@@ -241,7 +241,12 @@ class Prober:
             except KafkaRefusedError as error:
                 if topic is None or error.code not in MAY_NOT_PLACE:
                     raise
-                logger.info("probe of %s: brokers are measured by what they happen to lead: %s", probe.key, error)
+                logger.info(
+                    "probe of %s: can't assign the probe's partitions to brokers, so only their current leaders are "
+                    "measured: %s",
+                    probe.key,
+                    error,
+                )
                 probe.routes, probe.placed_by_others, probe.checked_at = partition_by_leader(topic), True, monotonic()
                 return
             probe.routes = plan_probe(brokers, await probe.client.describe()).routes
@@ -257,7 +262,9 @@ class Prober:
         if partition is None and probe.placed_by_others:  # it may well lead others' partitions
             return
         if partition is None:
-            self._fail(probe, str(broker), LEADER, "the broker doesn't lead its partition", failed)
+            self._fail(
+                probe, str(broker), LEADER, "the broker isn't the leader of its partition of the probe's topic", failed
+            )
             return
         namespace, name = probe.key.namespace, probe.key.name
         value = os.urandom(16)
@@ -302,7 +309,7 @@ class Prober:
                         await client.close()
         except (KafkaError, TimeoutError) as error:
             why = error.message if isinstance(error, KafkaError) else f"it took longer than {OPERATION_SECONDS:g} s"
-            logger.info("probe of %s: broker %d isn't warm yet: %s", probe.key, broker, why)
+            logger.info("probe of %s: can't warm up broker %d yet: %s", probe.key, broker, why)
             return
         probe.cold.discard(broker)
         probe.warmed[broker] = datetime.now(UTC)
@@ -319,7 +326,7 @@ class Prober:
             async with asyncio.timeout(OPERATION_SECONDS):
                 await work
         except TimeoutError:
-            self._fail(probe, broker, operation, f"no answer within {OPERATION_SECONDS:g} s", failed)
+            self._fail(probe, broker, operation, f"no response within {OPERATION_SECONDS:g} s", failed)
         except KafkaError as error:
             self._fail(probe, broker, operation, error.message, failed)
         else:
@@ -461,6 +468,6 @@ class ProbeTargets:
                 brokers = [node.id for node in nodes]
                 racks = {node.id: rack for node in nodes if (rack := node.zone or pools[node.pool].rack)}
         except (KafkaError, KubeError, WaitingError) as error:
-            logger.info("probe of %s stays as it is: %s", cluster.key, error)
+            logger.info("probe of %s: can't update the list of brokers: %s", cluster.key, error)
             return
         self._prober.update(cluster.key, admin.settings, float(probe.interval_seconds), brokers, racks)

@@ -145,9 +145,9 @@ def address_problem(missing: Sequence[str], listeners: Iterable[Listener]) -> Pr
     outside = ", ".join(listener.name for listener in listeners if listener.type in assigned)
     return Problem(
         Reason.WAITING_FOR_ADDRESS,
-        f"Kubernetes has assigned no address to Service {', '.join(missing[:5])} yet. Brokers without an address"
-        " aren't created or changed, because brokers tell clients their addresses. Listeners that need an address:"
-        f" {outside}",
+        f"Kubernetes hasn't assigned an address to Service {', '.join(missing[:5])} yet. Sluice doesn't create or "
+        "change a broker until its address is known, because the broker advertises that address to clients. Listeners "
+        f"that need an address: {outside}",
         waiting=True,
     )
 

@@ -248,13 +248,13 @@ def list_replication_refusals(config: Mapping[str, str], brokers: int) -> Iterat
         copies = int(settings.get(copies_key, static_defaults(brokers)[copies_key]))
         if copies > brokers:
             yield (
-                f"spec.config {copies_key} {copies} is more than the {format_count(brokers, 'broker')} of "
-                "spec.nodePools: lower it, or raise replicas there"
+                f"spec.config sets {copies_key} to {copies}, but spec.nodePools defines only "
+                f"{format_count(brokers, 'broker')}: lower the setting, or add brokers"
             )
         elif int(settings.get(in_sync_key, "1")) > copies:
             yield (
-                f"spec.config {in_sync_key} {settings[in_sync_key]} is above {copies_key} {copies}, but no more "
-                "replicas can be in sync than there are: lower the first, or raise the second"
+                f"spec.config sets {in_sync_key} to {settings[in_sync_key]}, but {copies_key} is only {copies}, so "
+                "that many replicas can never be in sync: lower the first setting, or raise the second"
             )
 
 
@@ -266,8 +266,8 @@ def list_low_replication(config: Mapping[str, str], brokers: int) -> Iterator[st
         copies, in_sync = config.get(copies_key, "").strip(), config.get(in_sync_key, ours[in_sync_key]).strip()
         if WHOLE.fullmatch(copies) and WHOLE.fullmatch(in_sync) and int(copies) < int(in_sync):
             yield (
-                f"spec.config {copies_key} {copies} is below {in_sync_key} {in_sync}, so Kafka would "
-                f"acknowledge writes with fewer replicas than that. Raise {copies_key}, or set {in_sync_key} "
+                f"spec.config sets {copies_key} to {copies}, but {in_sync_key} is {in_sync}, so Kafka would "
+                f"acknowledge writes with fewer replicas than that minimum. Raise {copies_key}, or set {in_sync_key} "
                 f"to {copies}"
             )
 
@@ -443,6 +443,6 @@ def config_problem(config: Iterable[str]) -> Problem | None:
         return None
     return Problem(
         Reason.INVALID_SPEC,
-        "keys of spec.config are ignored, because Sluice sets them itself or Kafka has no such "
-        f"configuration: {', '.join(map(repr, refused))}. Remove them",
+        "these keys of spec.config are ignored, because Sluice manages them itself or they aren't Kafka settings: "
+        f"{', '.join(map(repr, refused))}. Remove them",
     )

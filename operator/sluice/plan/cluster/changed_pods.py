@@ -58,9 +58,9 @@ def warn_of_small_limits(pods: Iterable[Body], stateful_sets: Iterable[Body]) ->
         if heap and limit and limit != asked.get(_node_of(pod)) and not heap_fits(heap[1], limit):
             names.setdefault((limit, heap[1]), []).append(pod["metadata"]["name"])
     return [
-        f"a LimitRange, policy or autoscaler has set a memory limit of {limit} for {join_some(found)}, with a heap of"
-        f" {heap}: Kubernetes kills Kafka when the heap has grown. Set resources.limits.memory in the node pool, or"
-        " set jvm.heap to half of that limit"
+        f"a LimitRange, policy or autoscaler has set a memory limit of {limit} for {join_some(found)}, which is too "
+        f"low for a heap of {heap}. Kubernetes will kill Kafka when the heap fills up. Set resources.limits.memory in "
+        "the node pool, or set jvm.heap to half of that limit"
         for (limit, heap), found in names.items()
     ]
 

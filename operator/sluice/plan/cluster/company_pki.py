@@ -95,7 +95,8 @@ def choose_certificate(
     if choice.taken is None or not (missing := missing_names(offered.first, needed)):
         return choice
     defect = CertificateDefect(
-        f"the certificate isn't valid for {join_some(missing)}. Get one with these names as subjectAltName"
+        f"the certificate isn't valid for {join_some(missing)}. Use a certificate whose subjectAltName includes these "
+        "names"
     )
     no_worse = current is not None and set(missing) <= set(missing_names(current.first, needed))
     return CertificateChoice(offered if no_worse else None, defect)
@@ -174,18 +175,20 @@ def find_certificate_wait(
     if current is not None and (current.root.subject, current.root.public_key) == (root.subject, root.public_key):
         return None
     if not clients.published:
-        return CertificateWait(f"Sluice is adding the root {root.subject} to the clients' ca.crt")
+        return CertificateWait(f"Sluice is adding the root CA {root.subject} to the clients' ca.crt")
     if not clients.exists or (current is not None and ends_soon(current, now)):
         return None
     if clients.since is None:
-        return CertificateWait(f"Sluice is adding the root {root.subject} to {name_items('Secret', clients.lacking)}")
+        return CertificateWait(
+            f"Sluice is adding the root CA {root.subject} to {name_items('Secret', clients.lacking)}"
+        )
     if now >= (due := clients.since + wait):
         return None
     due = due if current is None else min(due, _last_moment(current))
     return CertificateWait(
-        f"brokers present the new certificate from {format_time(due)} on, "
-        f"because its root {root.subject} is new. Clients must read ca.crt again before that. If they trust the root "
-        "already, set certificate.switchAfter to 0s",
+        f"brokers will switch to the new certificate at {format_time(due)}. The switch is delayed because its root CA "
+        f"{root.subject} is new, and clients must reload ca.crt first. If clients already trust this root CA, set "
+        "certificate.switchAfter to 0s",
         planned=due,
     )
 
@@ -211,18 +214,18 @@ def explain_pending(certificate: Body, requests: Iterable[Body]) -> CertificateD
     name, by = meta["name"], f"{issuer.get('kind') or 'Issuer'} {issuer['name']}"
     if issuing.get("status") == "False":
         return CertificateDefect(
-            f"cert-manager failed to issue Certificate {name} ({_message_of(issuing)}). Correct {by} or issuerRef; "
-            f"cert-manager retries within hours, or at once after cmctl renew {name}"
+            f"cert-manager failed to issue Certificate {name} ({_message_of(issuing)}). Correct {by} or issuerRef. "
+            f"cert-manager retries within hours, or immediately if you run cmctl renew {name}"
         )
     own = [req for req in requests if meta["uid"] in (o["uid"] for o in req["metadata"].get("ownerReferences") or ())]
     latest = max(own, key=lambda req: req["metadata"]["creationTimestamp"], default={})
     if (answer := _condition(latest, "Ready")).get("status") == "False":
         return CertificateDefect(
-            f"Certificate {name} waits for {by} ({_message_of(answer)}). Check that {by} is ready", transient=True
+            f"Certificate {name} is waiting for {by} ({_message_of(answer)}). Check that {by} is ready", transient=True
         )
     return CertificateDefect(
-        f"cert-manager hasn't issued Certificate {name} yet. If this lasts, check that cert-manager runs, and that the "
-        "CertificateRequest is approved",
+        f"cert-manager hasn't issued Certificate {name} yet. If this persists, check that cert-manager is running, "
+        "and that the CertificateRequest is approved",
         transient=True,
     )
 

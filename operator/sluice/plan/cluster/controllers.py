@@ -16,8 +16,8 @@ from sluice.plan.kafka_types import FETCH_TIMEOUT_MS, QuorumDescription, QuorumR
 _FORGETS: Final = (4, 4)
 """The first version of Kafka, and of its metadata, that can unregister controllers (KIP-1312)."""
 NEEDS_LATER_METADATA: Final = (
-    "controllers can be removed only with metadata version 4.4 or later: restore the former spec.nodePools,"
-    " upgrade Kafka, and raise its feature levels"
+    "controllers can be removed only with metadata version 4.4 or later: restore the previous spec.nodePools, upgrade "
+    "Kafka, and raise its feature levels"
 )
 
 
@@ -67,7 +67,7 @@ def next_voter_change(
         return None
     if len(quorum.caught_up) < quorum.majority:
         return VoterWait(
-            "voters are added to or removed from the quorum only while a majority of the controllers is caught up"
+            "Sluice is waiting for a majority of the controllers to catch up before it adds or removes voters"
         )
     if emptied:
         return RemoveVoter(emptied[0].id, emptied[0].directory_id)
@@ -77,8 +77,8 @@ def next_voter_change(
         return AddVoter(ready[0], following[ready[0]].directory_id)
     if absent:
         late = [wanted[controller] for controller in absent if controller not in following]
-        votes, them = ("votes", "it is") if len(late) == 1 else ("vote", "they are")
-        return VoterWait(f"{', '.join(late)} {votes} among the controllers as soon as {them} caught up")
+        them = "it has" if len(late) == 1 else "they have"
+        return VoterWait(f"{', '.join(late)} will be added to the quorum's voters as soon as {them} caught up")
     return RemoveVoter(former[0].id, former[0].directory_id)
 
 
@@ -115,21 +115,21 @@ class LeavingControllers:
         if node not in self.stop_requested:
             return None
         if self.quorum is None:
-            return "controllers can only be removed when the first quorum is complete"
+            return "it can't be removed until the controllers have formed their initial quorum"
         voters = {voter.id for voter in self.quorum.voters}
         if self.stop_requested[node]:
             all_out = all(self.stop_requested.values()) and not voters & self.stop_requested.keys()
-            return None if all_out else "other controllers are removed first"
+            return None if all_out else ("waiting for other controllers to be removed first")
         if not self.forgets:
             return NEEDS_LATER_METADATA
         if self.postponed:
-            return "the new controllers of the spec are created first"
+            return "waiting for the new controllers to be created first"
         if self.draining:
-            return "brokers that are being removed still have replicas"
+            return "waiting for replicas to move off the brokers that are being removed"
         if not self.settled:
-            return "other nodes are restarted first, because they have to know which controllers remain"
+            return "waiting for the other nodes to restart with the new list of controllers"
         if (self.stopping - {node}) & self.quorum.caught_up:
-            return "another controller is going down"
+            return "waiting for another controller to finish stopping"
         return explain_needed_controller(node, self.wanted, self.quorum)
 
 
@@ -139,7 +139,7 @@ def explain_needed_controller(controller: int, wanted: Mapping[int, str], quorum
     if controller not in voters:
         return None
     if absent := [name for id_, name in sorted(wanted.items()) if id_ not in voters]:
-        return f"{', '.join(absent)} {'gets' if len(absent) == 1 else 'get'} a vote among the controllers first"
+        return f"waiting for {', '.join(absent)} to join the quorum's voters first"
     remaining = len(quorum.caught_up - {controller})
     if remaining < quorum.majority:
         return (

@@ -95,11 +95,13 @@ def assess_disk(broker: int, measured: Sequence[DiskSample], before: BrokerStora
 def warn_of_full_disk(disk: BrokerStorage) -> str:
     """The warning about a disk that may run out of room, with the remedy."""
     when = (
-        f" at its recent growth it will be full at {disk.full_at}, and the broker stops then;" if disk.full_at else ""
+        f" At its recent growth rate, the disk will be full at {disk.full_at}, and the broker will then stop."
+        if disk.full_at
+        else ""
     )
     return (
-        f"the disk of broker {disk.broker} may run out of room ({disk.used} of {disk.size} used);{when} raise "
-        "storage.size of its pool, or shorten the retention of topics"
+        f"the disk of broker {disk.broker} may run out of space ({disk.used} of {disk.size} used).{when} Raise "
+        "storage.size in the broker's pool, or shorten the retention of topics"
     )
 
 

@@ -76,11 +76,12 @@ def find_encrypted_pools(body: Body) -> dict[str, NodePool]:
 
 def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claims: Iterable[Body]) -> EncryptionVerdict:
     """Check that a pool's StorageClass and volumes encrypt. ``classes``: None if Sluice may not list them."""
-    subject = f"node pool {pool.name} has storage.encryption: Required"
+    subject = f"node pool {pool.name} sets storage.encryption: Required"
     if classes is None:
         return EncryptionVerdict(
             None,
-            f"{subject}, but Sluice may not list StorageClasses: give its ServiceAccount that right, as the chart does",
+            f"{subject}, but Sluice isn't permitted to list StorageClasses: grant that permission to its "
+            "ServiceAccount, as the Helm chart does",
         )
     by_name = {body["metadata"]["name"]: body for body in classes}
     doubts = {
@@ -94,13 +95,14 @@ def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claim
     if doubts:
         first = min(doubts)
         of_volumes = (
-            f"{subject}, but {name_items('volume', sorted(doubts), 'are')} not known to be encrypted ({first}:"
-            f" {doubts[first]}). Add a pool with a class that encrypts and remove this one, so that Sluice moves the"
-            f' data. If a volume is encrypted, annotate its PersistentVolumeClaim with {VOUCH_ANNOTATION}="true"'
+            f"{subject}, but {name_items('volume', sorted(doubts), 'are')} not known to be encrypted ({first}: "
+            f"{doubts[first]}). To move the data to encrypted volumes, add a pool with a class that encrypts, and "
+            "remove this pool. If a volume is in fact encrypted, annotate its PersistentVolumeClaim with "
+            f'{VOUCH_ANNOTATION}="true"'
         )
     name = pool.storage.storage_class_name or _default(classes)
     if name is None:
-        why = "it names no storageClassName, and Kubernetes has no default StorageClass"
+        why = "it specifies no storageClassName, and there is no default StorageClass"
     elif name not in by_name:
         why = f"StorageClass {name} doesn't exist"
     elif (doubt := _class_doubt(by_name[name])) is not None:
@@ -112,7 +114,9 @@ def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claim
     else:
         return EncryptionVerdict(name, None, of_volumes)
     good = sorted(name for name, body in by_name.items() if _class_doubt(body) is None)
-    choice = f"Known to encrypt: {join_some(good)}" if good else "No StorageClass here is known to encrypt"
+    choice = (
+        f"Known to encrypt: {join_some(good)}" if good else ("None of the existing StorageClasses is known to encrypt")
+    )
     return EncryptionVerdict(None, f"{subject}, but {why}. {choice}", of_volumes)
 
 
@@ -189,7 +193,10 @@ def _volume_doubt(claim: Body, classes: Mapping[str, Body]) -> str | None:
         return f"its StorageClass {name} isn't known to encrypt"
     # Parameters can't be changed, so people delete a class and create it again. Its volumes stay as they were.
     if bound and storage_class["metadata"]["creationTimestamp"] > claim["metadata"]["creationTimestamp"]:
-        return f"it is older than its StorageClass {name}, which may have had other parameters then"
+        return (
+            f"it is older than its StorageClass {name}, which may have had different parameters when the volume was "
+            "created"
+        )
     if bound and provisioner is None and vouched is None:
         return f"it was bound to a PersistentVolume that StorageClass {name} didn't create"
     return None

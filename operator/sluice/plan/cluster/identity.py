@@ -147,8 +147,8 @@ def parse_identity(data: Mapping[str, str]) -> ClusterIdentity:
         )
     except (KeyError, ValueError, TypeError, AttributeError) as error:
         raise IdentityError(
-            f"the identity Secret is damaged ({type(error).__name__}: {error}). Restore it from a backup, or "
-            "delete it: Sluice then creates it again from what is written on the volumes"
+            f"the identity Secret is damaged ({type(error).__name__}: {error}). Restore it from a backup, or delete "
+            "it, so that Sluice recreates it from the annotations of the PersistentVolumeClaims"
         ) from error
     if not identity.cluster_id:
         raise IdentityError("the identity Secret has an empty cluster-id: restore it from a backup, or delete it")
@@ -176,9 +176,9 @@ def recover_identity(volumes: Sequence[VolumeRecord], version: str | None) -> Cl
     ids = {volume.cluster_id for volume in volumes}
     if len(ids) != 1:
         raise IdentityError(
-            "the identity Secret is gone, and the volumes belong to different Kafka clusters "
-            f"({', '.join(sorted(ids))}): restore the Secret from a backup, or delete the volumes of the "
-            "other clusters"
+            "the identity Secret is missing, and the volumes belong to different Kafka clusters "
+            f"({', '.join(sorted(ids))}): restore the Secret from a backup, or delete the volumes of the other "
+            "clusters"
         )
     firsts: dict[str, int] = {}
     for volume in volumes:

@@ -20,20 +20,20 @@ def target_version(spec: MessagingClusterSpec, identity: ClusterIdentity) -> tup
     if version_key(wanted) < version_key(identity.format_version):
         return identity.version, Problem(
             Reason.VERSION_NOT_REACHABLE,
-            f"the nodes stay at {identity.version}: Kafka {wanted} can't read metadata of "
-            f"{identity.format_version}, the version that the cluster was formatted with or whose feature "
-            "levels were finalized. Set spec.version back, or copy the topics to another cluster",
+            f"the nodes remain on Kafka {identity.version}, because Kafka {wanted} can't read metadata of version "
+            f"{identity.format_version}, with which the cluster was formatted or finalized. Restore the previous "
+            "spec.version, or copy the topics to another cluster",
         )
     if skipped := [v for v in KAFKA_VERSIONS if _minor(identity.version) < _minor(v) < _minor(wanted)]:
         return identity.version, Problem(
             Reason.VERSION_NOT_REACHABLE,
-            f"the nodes stay at {identity.version}, because an upgrade to Kafka {wanted} would skip "
+            f"the nodes remain on Kafka {identity.version}, because an upgrade to Kafka {wanted} would skip "
             f"{', '.join(skipped)}: set spec.version to {skipped[0]} first",
         )
     if wanted not in KAFKA_VERSIONS and wanted != identity.version:
         return identity.version, Problem(
             Reason.VERSION_NOT_REACHABLE,
-            f"the nodes stay at {identity.version}, because this release of Sluice doesn't run Kafka "
+            f"the nodes remain on Kafka {identity.version}, because this release of Sluice doesn't support Kafka "
             f"{wanted}: upgrade Sluice, or set spec.version to one of {', '.join(KAFKA_VERSIONS)}",
         )
     return wanted, None

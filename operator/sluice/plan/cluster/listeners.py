@@ -63,13 +63,14 @@ def listener_problem(cluster: Cluster, name: str, authentication: Authentication
     if cluster.spec.external is not None:
         return f"{cluster.key} is external, so Sluice doesn't know its listeners: remove spec.listener"
     fitting = [item.name for item in cluster.spec.listeners if item.authentication is authentication]
-    choice = f". Its listeners with {authentication.value}: {join_some(fitting) or 'none'}"
+    choice = f". The cluster's listeners with {authentication.value}: {join_some(fitting) or 'none'}"
     if listener is None:
         return f"{cluster.key} has no listener {name}: add it to its spec.listeners, or correct spec.listener{choice}"
     if listener.authentication is not authentication:
         return (
-            f"listener {name} of {cluster.key} uses authentication {listener.authentication.value}, but this "
-            f"User has {authentication.value}: set another spec.listener, or the same authentication{choice}"
+            f"listener {name} of {cluster.key} uses authentication {listener.authentication.value}, but this User "
+            f"uses {authentication.value}: choose another listener in spec.listener, or change the User's "
+            f"authentication{choice}"
         )
     return None
 

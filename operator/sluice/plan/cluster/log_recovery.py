@@ -50,12 +50,14 @@ class RecoveryProgress:
         """The state of the recovery, as a clause for conditions; empty if there is nothing to say."""
         if self.remaining is None:
             return (
-                f"its metrics, which would show a recovery of logs, can't be read: {self.error}" if self.error else ""
+                f"Sluice can't read its metrics to check whether it is recovering its logs: {self.error}"
+                if self.error
+                else ""
             )
         left = f"{format_count(self.remaining.logs, 'log')} left"
         if self.recovering:
             return f"it is recovering its logs ({left})"
-        return f"the recovery of its logs makes no progress ({left})"
+        return f"its log recovery is making no progress ({left})"
 
 
 def track_recovery(

@@ -23,8 +23,8 @@ def long_names_problem(cluster: str, nodes: Iterable[Node]) -> Problem | None:
         return None
     return Problem(
         Reason.INVALID_SPEC,
-        f"the name of node {longest} has {len(longest)} characters, and at most {names.LONGEST_NODE_NAME} "
-        f"are possible: choose a shorter name for cluster {cluster}, or for its pools",
+        f"the name of node {longest} has {len(longest)} characters, but the limit is {names.LONGEST_NODE_NAME}: "
+        f"choose a shorter name for cluster {cluster}, or for its pools",
     )
 
 
@@ -86,13 +86,13 @@ def plan_nodes(
 
 ROLLED_BACK_UPGRADE: Final = Problem(
     Reason.UPGRADE_ROLLED_BACK,
-    "The spec asks for an upgrade that was rolled back, and the other nodes run the former version. "
-    "Undo the change in the spec, or retry the upgrade",
+    "The spec contains an upgrade that was rolled back, and the existing nodes run the previous version. Undo the "
+    "change in the spec, or retry the upgrade",
 )
 """The reason to create no node after a rollback: a new node could only run the revision that failed."""
 NEW_CA_NOT_TRUSTED: Final = Problem(
     Reason.ROLLING,
-    "The other nodes are restarted first, so that they trust the new CA",
+    "The existing nodes must restart first, so that they trust the new CA",
     waiting=True,
 )
 """The reason to create no node during a change of the CA: its peers would refuse its certificate."""
@@ -104,7 +104,7 @@ def without_new_nodes(planned: NodesToRun, existing: Container[int], why: Proble
     if not new:
         return planned, None
     kept = replace(planned, nodes=[node for node in planned.nodes if node.id in existing])
-    return kept, replace(why, message=f"not created yet: {', '.join(new)}. {why.message}")
+    return kept, replace(why, message=f"Sluice hasn't created {', '.join(new)} yet. {why.message}")
 
 
 def without_successors(
@@ -117,7 +117,7 @@ def without_successors(
     if not former or can_remove_controllers(format_version):
         return planned, None
     allowed = {*existing, *(node.id for node in planned.nodes if not node.is_controller)}
-    why = f"They replace other controllers, and {NEEDS_LATER_METADATA}"
+    why = f"The new controllers would replace existing ones, but {NEEDS_LATER_METADATA}"
     return without_new_nodes(planned, allowed, Problem(Reason.SCALE_DOWN_REFUSED, why))
 
 
@@ -127,9 +127,9 @@ def orphaned_volumes_problem(volumes: Sequence[LeftoverNode]) -> Problem | None:
         return None
     return Problem(
         Reason.SCALE_DOWN_REFUSED,
-        f"volumes of {', '.join(volume.name for volume in volumes)} exist, but spec.nodePools doesn't have "
-        "their pool. They may hold the only copies of partitions. Put the pool back, so that Sluice "
-        "moves its replicas away before it removes the brokers, or delete the volumes",
+        f"volumes of {', '.join(volume.name for volume in volumes)} exist, but their pool isn't in spec.nodePools. "
+        "The volumes may contain the only copies of some partitions. Add the pool again, so that Sluice can move its "
+        "replicas away before it removes the brokers, or delete the volumes",
     )
 
 
@@ -141,8 +141,8 @@ def first_controllers_problem(identity: ClusterIdentity, pools: Sequence[NodePoo
         return None
     return Problem(
         Reason.CREATING_NODES,
-        f"{name_items('controller', missing, 'are')} still needed: the first quorum consists of all controllers of the"
-        " cluster's first spec, and it has never been complete. Restore the former spec.nodePools until the cluster"
-        " is ready. If it holds no data yet, you can start again instead: delete the MessagingCluster, its"
-        " PersistentVolumeClaims and its identity Secret, and create it again",
+        f"{name_items('controller', missing, 'are')} still needed, because the initial quorum consists of all "
+        "controllers in the cluster's original spec, and that quorum hasn't formed yet. Restore the previous "
+        "spec.nodePools until the cluster is ready. If the cluster contains no data yet, you can start over instead: "
+        "delete the MessagingCluster, its PersistentVolumeClaims and its identity Secret, and create it again",
     )

@@ -44,12 +44,12 @@ def pod_health(
 ) -> tuple[NodeHealth, str]:
     """Health of a pod, and why it isn't ready. ``recovery``: the progress of its broker, if that runs."""
     if pod is None:
-        return NodeHealth.STARTING, "its pod doesn't exist yet (if this lasts, the Events of its StatefulSet say why)"
+        return NodeHealth.STARTING, (
+            "its pod doesn't exist yet (if this persists, check the Events of its StatefulSet)"
+        )
     if "deletionTimestamp" in pod["metadata"]:
         beside = len((pod.get("spec") or {}).get("containers") or ()) > 1
-        late = (
-            f", at the latest by {pod['metadata']['deletionTimestamp']}, when containers that ignore SIGTERM are killed"
-        )
+        late = f" (containers that ignore SIGTERM are killed at {pod['metadata']['deletionTimestamp']})"
         return NodeHealth.STARTING, f"its pod is stopping{late if beside else ''}"
     status = pod.get("status") or {}
     if is_serving(pod):
@@ -80,8 +80,8 @@ def pod_health(
         if exceeded_startup_timeout(pod):
             # The next attempt needs as long, and only a new pod can have more time.
             return NodeHealth.STUCK, (
-                "Kubernetes has stopped it, because it wasn't ready within startupTimeoutSeconds. If it needs longer "
-                "to recover its logs, raise that field of its pool"
+                "Kubernetes killed it, because it wasn't ready within startupTimeoutSeconds. If it needs longer to "
+                "recover its logs, raise startupTimeoutSeconds in its pool"
             )
         if recovery is not None and recovery.recovering:
             return NodeHealth.STARTING, recovery.describe()

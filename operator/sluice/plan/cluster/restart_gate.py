@@ -242,7 +242,9 @@ def _choose(
     if lost := find_nodes_lost_in_restarts(nodes):
         return RestartWait(_not_ready(lost), blocked=True)
     if kafka is None:
-        return RestartWait(["Kafka doesn't answer, so Sluice can't tell whether a node may be restarted"], blocked=True)
+        return RestartWait(
+            ["Kafka isn't responding, so Sluice can't check whether it is safe to restart a node"], blocked=True
+        )
     against: dict[int, Sequence[str]] = {}
     for candidate in chain(_next_group(stale, kafka), find_lagging_nodes(stale, kafka)):
         if candidate.id in against:
@@ -336,7 +338,9 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
     """Check whether a node may go down. ``down``: Kubernetes sees it as broken, though Kafka may still use it."""
     if node.volume_deleting:
         why = f"the PersistentVolumeClaim of {node.name} is being deleted, so a restart would lose its data"
-        return _Verdict([f"{why}: copy what you need, or delete the pod if other replicas have all of it"])
+        return _Verdict(
+            [f"{why}. Copy any data that you need, or delete the pod if other replicas have all of the data"]
+        )
     if node.lacks:
         return _Verdict([f"{node.name} wouldn't start again: {node.lacks}"])
     if kafka is None or node.pod_blocked:
@@ -344,7 +348,7 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
     # For a few seconds, Kafka still lists a stopped node as in sync. The checks below would count on that node.
     unnoticed = [other for other in nodes if other.stopping and kafka.counts_on(other.id)]
     if unnoticed and not node.stopping and kafka.counts_on(node.id):
-        return _Verdict([f"{_names(unnoticed)} going down, and Kafka hasn't noticed yet"])
+        return _Verdict([f"{_names(unnoticed)} stopping, and Kafka hasn't detected that yet"])
     against: list[str] = []
     notes: list[str] = []
     if node.controller:
@@ -403,18 +407,18 @@ def _partition_objections(node: NodeState, kafka: KafkaState) -> _Verdict:
             short.append(f"{partition.name} ({remaining} of {partition.needed})")
     if short:
         return _Verdict(
-            [f"without {node.name} these partitions would have too few in-sync replicas: {join_some(short)}"]
+            [f"without {node.name}, these partitions would have too few in-sync replicas: {join_some(short)}"]
         )
     notes = []
     if paused:
         notes.append(
-            "these partitions have no more replicas than min.insync.replicas, so writes to them pause while "
-            f"{node.name} restarts: {join_some(paused)}"
+            f"Writes to these partitions pause while {node.name} restarts, because their replication factor isn't "
+            f"higher than min.insync.replicas: {join_some(paused)}"
         )
     if unread:
         notes.append(
-            f"only {node.name} has all records of these partitions: {join_some(unread)}. The other replicas can't copy "
-            "from it now, so Sluice restarts it without waiting for them"
+            f"Only {node.name} has all records of these partitions: {join_some(unread)}. The other replicas can't "
+            "copy from it now, so Sluice restarts it without waiting for them"
         )
     return _Verdict((), notes)
 

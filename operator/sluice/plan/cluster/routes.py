@@ -18,8 +18,9 @@ KNOWN_VERSIONS: Final = ("v1", "v1alpha3", "v1alpha2")
 """Versions of TLSRoute, the preferred one first. The fields that Sluice uses are the same in all."""
 NOT_INSTALLED: Final = Problem(
     Reason.GATEWAY_API_MISSING,
-    "Kubernetes serves no TLSRoutes, so clients can't connect to listeners of type TLSRoute. Install the CRDs of the "
-    "Gateway API: TLSRoute is in the standard channel since release 1.5, and in the experimental channel before",
+    "the TLSRoute API isn't installed in this Kubernetes cluster, so clients can't connect to listeners of type "
+    "TLSRoute. Install the CRDs of the Gateway API. TLSRoute is in the standard channel since release 1.5, and in the "
+    "experimental channel in earlier releases",
     waiting=True,
 )
 
@@ -94,8 +95,8 @@ def _describe_trouble(answer: UnservedRoute, names: Sequence[str]) -> str:
             return f"{gateway} doesn't exist, so clients can't connect: create it, or correct tlsRoute.parentRefs"
         case RouteTrouble.SILENT:
             return (
-                f"{gateway}{listener} hasn't answered for {routes} yet. If this lasts, check that the Gateway exists "
-                "and that its controller supports TLSRoutes"
+                f"{gateway}{listener} hasn't reported a status for {routes} yet. If this persists, check that the "
+                "Gateway exists and that its controller supports TLSRoutes"
             )
         case RouteTrouble.REFUSED:
             return (
@@ -103,7 +104,7 @@ def _describe_trouble(answer: UnservedRoute, names: Sequence[str]) -> str:
                 "tlsRoute"
             )
         case RouteTrouble.NO_BROKER:
-            return f"{gateway}{listener} can't reach what is behind {routes}: {answer.words}"
+            return f"{gateway}{listener} can't resolve the backend of {routes}: {answer.words}"
 
 
 def _unserved_gateways(route: Body, absent: Collection[Gateway]) -> Iterator[UnservedRoute]:

@@ -90,9 +90,9 @@ def ignored_settings_problem(settings: BrokerSettings) -> Problem | None:
         return None
     return Problem(
         Reason.SETTINGS_NOT_IN_EFFECT,
-        f"{_describe_ignored(settings)}. Sluice moves no replicas to such a broker, and new Topics and partitions "
-        "wait. If this lasts, search the broker's log for 'could not be applied', and correct the setting that the "
-        "error names",
+        f"{_describe_ignored(settings)}. Until this is fixed, Sluice moves no replicas to an affected broker, and "
+        "creates no new topics or partitions. If this persists, search the broker's log for 'could not be applied', "
+        "and correct the setting in that error",
         waiting=True,
     )
 
@@ -102,15 +102,16 @@ def explain_waiting_topics(settings: BrokerSettings) -> str | None:
     if not settings.ignored:
         return None
     return (
-        f"{_describe_ignored(settings)}. Such a broker could delete records too early, so new topics, new partitions "
-        "and changes of an inherited retention wait until it is repaired. If this lasts, see the cluster's status"
+        f"{_describe_ignored(settings)}. An affected broker could delete records too early, so Sluice postpones new "
+        "topics, new partitions and changes to an inherited retention until this is fixed. If this persists, check "
+        "the cluster's status"
     )
 
 
 def _describe_ignored(settings: BrokerSettings) -> str:
     first, keys = next(iter(settings.ignored.items()))
     brokers = name_items("broker", [str(broker) for broker in settings.ignored], "are")
-    return f"{brokers} not using the settings of spec.config. On broker {first}, {settings.describe(first, keys)}"
+    return f"{brokers} not using the settings in spec.config. On broker {first}, {settings.describe(first, keys)}"
 
 
 def warn_of_own_settings(settings: BrokerSettings) -> list[str]:
@@ -144,7 +145,7 @@ def warn_of_own_thread_counts(settings: BrokerSettings) -> list[str]:
     if not found:
         return []
     return [
-        f"single brokers have thread counts that spec.config lacks: {join_some(found)}. Such a broker may ignore all "
-        "of spec.config when it starts with a new disk. Add each of these keys to spec.config, with the count that all "
-        "brokers should have"
+        f"some brokers have their own thread counts, which aren't set in spec.config: {join_some(found)}. Such a "
+        "broker may ignore all of spec.config when it starts with a new disk. Add each of these keys to spec.config, "
+        "with the count that all brokers should use"
     ]

@@ -61,9 +61,9 @@ def _namespace_conflicts(spec: MessagingClusterSpec) -> Iterator[str]:
     for name in spec.allowed_namespaces:
         if name != "*" and not _NAMESPACE.fullmatch(name):
             yield (
-                f"allowedNamespaces has {name}, which can't be the name of a namespace, so this entry allows no"
-                " namespace, and Users in the namespace that you meant lose their rights. Write the name of each"
-                " namespace, or * alone for all"
+                f"allowedNamespaces contains {name}, which isn't a valid namespace name. The entry matches no "
+                "namespace, so Users in the namespace that you meant lose their ACLs. List each namespace by its "
+                "name, or use * alone to allow all namespaces"
             )
 
 
@@ -72,8 +72,9 @@ def _quantity_conflicts(pool: NodePool) -> Iterator[str]:
         for resource, value in (getattr(pool.resources, part, None) or {}).items():
             if not _QUANTITY.fullmatch(str(value)):
                 yield (
-                    f"node pool {pool.name} has resources.{part}.{resource} {value}, which is no quantity of "
-                    "Kubernetes, and its pods can't be created: write 500m or 2 for processors, 512Mi or 2Gi for memory"
+                    f"node pool {pool.name} sets resources.{part}.{resource} to {value}, which isn't a valid "
+                    "Kubernetes quantity, so its pods can't be created. Use values such as 500m or 2 for CPU, and "
+                    "512Mi or 2Gi for memory"
                 )
 
 
@@ -90,8 +91,8 @@ def _heap_conflicts(pool: NodePool) -> Iterator[str]:
     limit = ((pool.resources and pool.resources.limits) or {}).get("memory")
     if pool.jvm.heap is not None and limit is not None and not heap_fits(pool.jvm.heap, str(limit)):
         yield (
-            f"node pool {pool.name} has jvm.heap {pool.jvm.heap} and a memory limit of {limit}: Kubernetes kills its "
-            "nodes when the heap has grown. Set the heap to half of the limit, or leave jvm.heap out"
+            f"node pool {pool.name} has jvm.heap {pool.jvm.heap} and a memory limit of {limit}, so Kubernetes will "
+            "kill its nodes when the heap fills up. Set the heap to half of the limit, or remove jvm.heap"
         )
 
 
@@ -101,8 +102,9 @@ def _supervisor_port_conflicts(spec: MessagingClusterSpec) -> Iterator[str]:
         for container in (*template.sidecars, *template.init_containers) if Role.BROKER in pool.roles else ():
             if any(port.container_port == SUPERVISOR_PORT for port in container.ports or ()):
                 yield (
-                    f"container {container.name} of node pool {pool.name} has port {SUPERVISOR_PORT}, at which the"
-                    " operator asks brokers for stray folders. All containers of a pod share its ports: choose another"
+                    f"container {container.name} of node pool {pool.name} uses port {SUPERVISOR_PORT}, which Sluice "
+                    "reserves for checking the brokers' disks. All containers of a pod share its ports: choose "
+                    "another port"
                 )
 
 
@@ -112,13 +114,13 @@ def _listener_conflicts(listener: Listener, brokers: int) -> Iterator[str]:
         return
     if not _is_host(host.replace("{nodeId}", "0")):
         yield (
-            f"listener {listener.name} has advertisedHost {host}, which is neither a host name nor an IP address:"
-            " clients can't connect to it. Write only the host, without a port or anything else"
+            f"listener {listener.name} has advertisedHost {host}, which is neither a host name nor an IP address, so "
+            "clients can't connect to it. Specify only the host, without a scheme or port"
         )
     elif listener.type is ListenerType.LOAD_BALANCER and "{nodeId}" not in host and brokers > 1:
         yield (
             f"listener {listener.name} has the same advertisedHost {host} and port for every broker, so clients can't "
-            "reach the broker that they need. Put {nodeId} into advertisedHost, or leave it out"
+            "reach a specific broker. Include {nodeId} in advertisedHost, or remove the field"
         )
 
 
@@ -163,8 +165,8 @@ def warn_of_unapplied_fields(body: Mapping[str, Any]) -> list[str]:
         return []
     common = spec.template.dump_non_defaults()
     return [
-        f"the nodes of pool {pool.name} don't get {', '.join(lost)} of spec.template, because the pool has a template "
-        "of its own, which replaces it: repeat there what these nodes need"
+        f"the nodes of pool {pool.name} don't inherit {', '.join(lost)} from spec.template, because the pool's own "
+        "template replaces spec.template completely. Repeat the fields that these nodes need in the pool's template"
         for pool in spec.node_pools or ()
         if pool.template is not None and (lost := sorted(common.keys() - pool.template.dump_non_defaults().keys()))
     ]

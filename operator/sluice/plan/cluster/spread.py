@@ -22,7 +22,9 @@ from sluice.plan.text import format_count, name_items
 FEWEST_NODES: Final = 3
 """With fewer voters or brokers, no other placement would help."""
 ZONE_LABEL: Final[str] = NodePool.model_fields["rack_topology_key"].default
-_NO_RIGHT: Final = "the operator may not list nodes. Give it that right, or set zones on the node pools"
+_NO_RIGHT: Final = (
+    "the operator isn't permitted to list Kubernetes nodes. Grant that permission, or set zones on the node pools"
+)
 
 
 @dataclass(frozen=True)
@@ -66,8 +68,10 @@ def assess_quorum(voters: Sequence[NodePlace], machines: Mapping[str, Machine] |
     if crowd := _find_crowd(voters, lambda voter: voter.machine):
         name, crowded = crowd
         if others is None or any(machine.name != name for machine in others):
-            remedy = "Move controllers to other machines, or replace their pool with a new one"
-            return SpreadWarning(Reason.MAJORITY_ON_ONE_MACHINE, _describe(f"machine {name}", crowded, voters, remedy))
+            remedy = "Move controllers to other Kubernetes nodes, or replace their pool with a new one"
+            return SpreadWarning(
+                Reason.MAJORITY_ON_ONE_MACHINE, _describe(f"Kubernetes node {name}", crowded, voters, remedy)
+            )
     if crowd := _find_crowd(voters, lambda voter: voter.find_zone(machines)):
         zone, crowded = crowd
         label = crowded[0].zone_label
@@ -75,7 +79,9 @@ def assess_quorum(voters: Sequence[NodePlace], machines: Mapping[str, Machine] |
             remedy = "Replace the controllers' pool with a new one that has three or more zones"
             return SpreadWarning(Reason.MAJORITY_IN_ONE_ZONE, _describe(f"zone {zone}", crowded, voters, remedy))
     if machines is None and not all(voter.rack for voter in voters):
-        return SpreadWarning(Reason.ZONES_UNKNOWN, f"the zones of the controllers aren't checked, because {_NO_RIGHT}")
+        return SpreadWarning(
+            Reason.ZONES_UNKNOWN, f"Sluice can't check the zones of the controllers, because {_NO_RIGHT}"
+        )
     return None
 
 
@@ -92,8 +98,9 @@ def _find_crowd(
 
 def _describe(place: str, crowded: Sequence[NodePlace], voters: Sequence[NodePlace], remedy: str) -> str:
     return (
-        f"{place} has {len(crowded)} of the {len(voters)} voters ({', '.join(voter.name for voter in crowded)}). If it "
-        f"fails, Kafka has no quorum and elects no new leaders. {remedy}"
+        f"{place} runs {len(crowded)} of the {len(voters)} voting controllers "
+        f"({', '.join(voter.name for voter in crowded)}). If it fails, Kafka loses its quorum and can't elect new "
+        f"leaders. {remedy}"
     )
 
 
@@ -103,9 +110,12 @@ def warn_of_unknown_zones(brokers: Sequence[NodePlace], machines: Mapping[str, M
     if not unknown or (machines is not None and len(unknown) == len(brokers)):
         return None
     why = (
-        _NO_RIGHT if machines is None else "their machines have no label for the zone. Set zones or rack on every pool"
+        _NO_RIGHT if machines is None else "their Kubernetes nodes have no zone label. Set zones or rack on every pool"
     )
-    message = f"the racks of partitions aren't checked: {name_items('broker', unknown, 'have')} no rack, and {why}"
+    message = (
+        f"Sluice can't check how partitions are spread over zones: {name_items('broker', unknown, 'have')} no rack, "
+        f"and {why}"
+    )
     return SpreadWarning(Reason.ZONES_UNKNOWN, message)
 
 
@@ -147,8 +157,8 @@ def warn_of_narrow_partitions(
     else:
         remedy = f"To move their replicas, run {remedy}"
     message = (
-        f"{format_count(total, 'partition', 'are')} in fewer zones or racks than possible "
-        f"({name_items('topic', sorted(counts))}), so losing one can stop writes. {remedy}"
+        f"{format_count(total, 'partition', 'are')} spread over fewer zones or racks than possible "
+        f"({name_items('topic', sorted(counts))}), so the loss of one zone can stop writes. {remedy}"
     )
     return SpreadWarning(Reason.TOO_FEW_RACKS, message)
 
@@ -171,8 +181,8 @@ def _warn_of_mixed_racks(pools: Sequence[NodePool]) -> Iterator[str]:
     without = [pool.name for pool in brokers if not _list_racks(pool)]
     if 0 < len(without) < len(brokers):
         yield (
-            f"{name_items('node pool', without, 'have')} neither zones nor rack, unlike the other brokers. Kafka "
-            "treats all brokers without a rack as one rack, wherever they run: set zones there too"
+            f"{name_items('node pool', without, 'have')} neither zones nor rack, but other pools of brokers do. Kafka "
+            "treats all brokers without a rack as one rack, wherever they run: set zones on every pool of brokers"
         )
 
 
@@ -184,6 +194,6 @@ def _warn_of_few_zones(pools: Sequence[NodePool]) -> Iterator[str]:
     is_quorum = sum(pool.replicas for pool in controllers) >= FEWEST_NODES
     if is_spread and is_quorum and len(zones) < FEWEST_NODES and all(map(_list_racks, controllers)):
         yield (
-            f"the controllers are only in {' and '.join(zones)}, so one zone has a majority of them, and Kafka stops "
-            "if that zone fails: give their pool three zones"
+            f"the controllers are only in {' and '.join(zones)}, so one zone runs a majority of them, and Kafka stops "
+            "if that zone fails: spread their pool over three zones"
         )

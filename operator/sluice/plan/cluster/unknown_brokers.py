@@ -21,6 +21,6 @@ def warn_of_unknown_brokers(
         return []
     return [
         f"Kafka has replicas on {name_items('broker', [str(broker) for broker in needed])}, which this "
-        "MessagingCluster doesn't have, so partitions lack copies or have no leader. If it was restored from a backup, "
-        "restore the missing volumes, and apply its latest spec.nodePools"
+        "MessagingCluster doesn't include, so some partitions are under-replicated or have no leader. If the "
+        "MessagingCluster was restored from a backup, restore the missing volumes, and apply the latest spec.nodePools"
     ]

@@ -51,8 +51,8 @@ def plan_resize(claim: Mapping[str, Any], wanted: str) -> KeepVolume | GrowVolum
     # Sluice itself has asked for more, so the spec was lowered.
     if quantity_bytes(wanted) < quantity_bytes(has):
         return RefuseResize(
-            f"{claim['metadata']['name']} has {has}, but the spec asks for {wanted}, and volumes can't "
-            f"shrink: set storage.size back to {has}, or add a pool with smaller volumes"
+            f"volume {claim['metadata']['name']} has a size of {has}, but the spec requests {wanted}, and volumes "
+            f"can't shrink: set storage.size back to {has}, or add a pool with smaller volumes"
         )
     # Kubernetes lets a failed expansion be lowered, but not down to the volume's present size.
     return KeepVolume() if quantity_bytes(wanted) == quantity_bytes(has) else GrowVolume(wanted)
@@ -79,9 +79,10 @@ def waits_for_another_class(claim: Mapping[str, Any], wanted: str | None) -> boo
 
 _GROWS: Final = {
     "ControllerResizeError": "the storage driver reports an error",
-    "NodeResizeError": "the pod's machine reports an error",
+    "NodeResizeError": "the pod's Kubernetes node reports an error",
     "FileSystemResizePending": (
-        "the file system is grown on the pod's machine (with some storage drivers only when the pod restarts)"
+        "waiting for the Kubernetes node to expand the file system, which some storage drivers do only when the pod "
+        "restarts"
     ),
     "Resizing": "the storage driver is resizing it",
 }

@@ -99,16 +99,18 @@ def list_zone_refusals(pool: NodePool, nodes: Iterable[tuple[Node, NodeLocation]
     refusals = []
     if outside := [f"{node.volume_claim} is in {' and '.join(sorted(zones))}" for node, zones in unplaceable if zones]:
         refusals.append(
-            f"zones of node pool {pool.name} must include the zones of its volumes, but {join_some(outside)}. A volume "
-            "can't move to another zone: add its zone to the list. To leave a zone, add a pool with the other zones, "
-            "and remove this pool. If the volume was left by a removed node, you can also delete it"
+            f"zones of node pool {pool.name} must include the zones of its volumes, but {join_some(outside)}. A "
+            "volume can't move to another zone, so add its zone to the list. To leave a zone, add a pool with the "
+            "other zones, and remove this pool. If the volume belongs to a removed node, you can also delete the "
+            "volume"
         )
     if unknown := [node.volume_claim for node, zones in unplaceable if not zones]:
         refusals.append(
-            f"zones of node pool {pool.name} can't be applied, because Sluice can't tell the zone of "
-            f"{name_items('volume', unknown)}. Check that their machines have the label {pool.rack_topology_key}, and "
-            "that the operator may get persistentvolumes and list nodes. Or name each zone yourself: kubectl annotate "
-            f"pvc {unknown[0]} {labels.ZONE_ANNOTATION}=ZONE"
+            f"zones of node pool {pool.name} can't be applied, because Sluice can't determine the zone of "
+            f"{name_items('volume', unknown)}. Check that the Kubernetes nodes have the label "
+            f"{pool.rack_topology_key}, and that the operator is permitted to get persistentvolumes and list nodes. "
+            f"Alternatively, set the zone of each volume yourself: kubectl annotate pvc {unknown[0]} "
+            f"{labels.ZONE_ANNOTATION}=ZONE"
         )
     return refusals
 
@@ -169,6 +171,6 @@ def warn_of_uneven_pools(nodes: Sequence[Node], leaving: Collection[int]) -> Ite
         if max(by_zone.values()) - min(by_zone.values()) > 1:
             spread = ", ".join(f"{count} in {zone}" for zone, count in by_zone.items())
             yield (
-                f"node pool {name} is spread unevenly ({spread}), because nodes stay with their volumes: raise its "
-                "replicas, or replace it with a new pool"
+                f"node pool {name} is spread unevenly ({spread}), because a node can't leave the zone of its volume: "
+                "add nodes to the pool, or replace it with a new pool"
             )

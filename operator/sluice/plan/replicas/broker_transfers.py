@@ -97,10 +97,9 @@ def find_removal_problem(partitions: Iterable[PlacedPartition], staying: int, le
     topics = join_some([f"{topic} ({count})" for topic, count in sorted(copies.items())])
     return Problem(
         Reason.SCALE_DOWN_REFUSED,
-        f"{', '.join(leaving)} can't be removed: {staying} broker{'s' if staying != 1 else ''} would remain, and"
-        f" these topics have more replicas: {topics}. Nothing is moved. Raise replicas of the pool again (or restore"
-        " the pool), or lower"
-        " spec.replicas of these topics first",
+        f"{', '.join(leaving)} can't be removed: {staying} broker{'s' if staying != 1 else ''} would remain, but "
+        f"these topics have a higher replication factor: {topics}. No replicas are moved. Restore the pool or its "
+        "previous number of nodes, or lower spec.replicas of these Topics first",
     )
 
 

@@ -50,11 +50,11 @@ class DiskSizes:
     def shortage(self, short: Mapping[int, int]) -> str:
         """The message about the room that each disk lacks, with the remedy."""
         lacks = ", ".join(
-            f"broker {broker} lacks {format_bytes(_round_up(size))}" for broker, size in sorted(short.items())
+            f"broker {broker} needs {format_bytes(_round_up(size))} more" for broker, size in sorted(short.items())
         )
         return (
-            f"copying the replicas would fill disks above {self.percent} %: {lacks}. Raise storage.size of "
-            "their pools, add brokers, or shorten the retention of topics"
+            f"copying the replicas would fill disks above {self.percent} %: {lacks}. Raise storage.size in these "
+            "brokers' pools, add brokers, or shorten the retention of topics"
         )
 
 

@@ -157,9 +157,9 @@ def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPart
         return None
     return Problem(
         Reason.SCALE_DOWN_REFUSED,
-        f"{', '.join(state.leaving.values())} can't be removed: {state.brokers.disks.shortage(whole.short)}. "
-        "Until then no other replicas are moved either. To keep these brokers, restore replicas of the "
-        "pool (or the pool)",
+        f"{', '.join(state.leaving.values())} can't be removed: {state.brokers.disks.shortage(whole.short)}. Until "
+        "then, no other replicas are moved either. To cancel the removal, restore the pool or its previous number of "
+        "nodes",
     )
 
 
@@ -220,14 +220,17 @@ def _describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequen
         )
     if state.silent:
         numbers = ", ".join(map(str, state.silent))
-        waits.append(f"brokers get no replicas while their free disk space isn't known: {numbers}")
+        waits.append(f"Sluice moves no replicas to these brokers until it can read their free disk space: {numbers}")
     foreign = sorted(topic for topic, lists in state.lists.items() if throttles.is_foreign_throttle(lists))
     if others:
-        waits.append(f"another tool is moving partitions, and Sluice leaves them alone: {name_items('topic', others)}")
+        waits.append(
+            f"another tool is moving partitions of {name_items('topic', others)}, and Sluice doesn't interfere with "
+            "those moves"
+        )
     if foreign:
         waits.append(
-            f"another tool has left replication throttles on {name_items('topic', foreign)}: Sluice moves replicas "
-            f"once {' and '.join(throttles.LISTS)} are removed there"
+            f"another tool has left replication throttles on {name_items('topic', foreign)}. Sluice moves the "
+            f"replicas once you remove the topic settings {' and '.join(throttles.LISTS)}"
         )
     if stuck := sorted({name.topic for name in moves.stuck} - set(foreign)):
         waits.append(
@@ -237,8 +240,8 @@ def _describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequen
     if unspread := sorted({name.topic for name in moves.unspread} - set(foreign)):
         waits.append(
             f"partitions of {name_items('topic', unspread)} can't be spread over more racks yet: either they have no "
-            "leader, or no broker in another rack serves. Start brokers that are down"
+            "leader, or no broker is available in another rack. Start the brokers that are down"
         )
     if not state.calm:
-        waits.append("no new moves of replicas begin while nodes are restarted")
+        waits.append("Sluice starts no new replica moves while nodes are restarting")
     return waits

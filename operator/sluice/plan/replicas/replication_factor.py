@@ -24,7 +24,9 @@ def place_replicas(
         ValueError: there are fewer brokers than replicas.
     """
     if replicas > len(brokers):
-        raise ValueError(f"{replicas} replicas need as many brokers, but there are only {len(brokers)}")
+        raise ValueError(
+            f"a replication factor of {replicas} requires as many brokers, but the cluster has only {len(brokers)}"
+        )
     racks = {broker.id: broker.rack or f"broker-{broker.id}" for broker in brokers}
     partitions = list(partitions)
     load: Counter[int] = Counter(replica for partition in partitions for replica in partition.replicas)

@@ -45,13 +45,13 @@ class StrayVerdict(Enum):
     """The decision on a stray folder. Its value ends a sentence that begins with "the folders of topic a"."""
 
     DELETE = "are being deleted"
-    HELD = "stay until their RetentionHold ends"
-    NOT_IN_SYNC = "stay until all replicas of their partitions are in sync"
+    HELD = "are kept until their RetentionHold ends"
+    NOT_IN_SYNC = "are kept until all replicas of their partitions are in sync"
     UNCLEAN_ELECTION = (
-        "may have records that an unclean election has lost, and stay until you remove their partitions from"
-        " spec.failover.uncleanElection"
+        "may contain records that were lost in an unclean election, and are kept until you remove their partitions "
+        "from spec.failover.uncleanElection"
     )
-    UNKNOWN = "stay until Kafka describes their partitions"
+    UNKNOWN = "are kept until Kafka reports the state of their partitions"
 
 
 @dataclass(frozen=True)
@@ -119,7 +119,10 @@ def describe_deletion(broker: int, deleted: Collection[StrayFolder]) -> str:
     """The message of the Event about deleted stray folders."""
     topics = name_items("topic", sorted({folder.topic for folder in deleted}))
     size = format_bytes(sum(folder.size_bytes for folder in deleted))
-    return f"Sluice deleted {format_count(len(deleted), 'stray folder')} of {topics} on broker {broker}, with {size}"
+    return (
+        f"Sluice deleted {format_count(len(deleted), 'stray folder')} of {topics} on broker {broker}, which freed "
+        f"{size}. Stray folders contain leftover data of replicas that were moved or deleted"
+    )
 
 
 def report_stray_folders(
@@ -131,13 +134,16 @@ def report_stray_folders(
     for folder, verdict in left.items():
         topics[verdict].add(folder.topic)
     reasons = [
-        f"those of {name_items('topic', sorted(topics[verdict]))} "
+        f"the folders of {name_items('topic', sorted(topics[verdict]))} "
         + (f"can't be deleted ({failure})" if failure and verdict is StrayVerdict.DELETE else verdict.value)
         for verdict in StrayVerdict
         if verdict in topics
     ]
     folders = format_count(len(left), "stray folder")
-    message = f"broker {broker} has {size} in {folders}, which Kafka no longer uses: {'; '.join(reasons)}"
+    message = (
+        f"broker {broker} has {size} in {folders} (leftover replica data that Kafka no longer uses): "
+        f"{'; '.join(reasons)}"
+    )
     return BrokerStrayFolders(broker=broker, folders=len(left), size=size, message=message)
 
 
@@ -159,5 +165,5 @@ def list_stray_warnings(entries: Iterable[BrokerStrayFolders], short_of_room: Co
     relevant = [entry for entry in entries if entry.folders or entry.broker in short_of_room]
     warnings = [entry.message for entry in relevant[:2]]
     if others := [str(entry.broker) for entry in relevant[2:]]:
-        warnings.append(f"status.strayFolders has more on {name_items('broker', others)}")
+        warnings.append(f"see status.strayFolders for {name_items('broker', others)}")
     return warnings

@@ -92,7 +92,7 @@ class BrokerFencer:
                 await self._wait_for_leadership()
                 outcome, message = await self._send(key, dead)
         except TimeoutError:
-            outcome, message = "failed", f"no controller has decided within {_PATIENCE:g} s"
+            outcome, message = "failed", (f"no controller handled the request within {_PATIENCE:g} s")
         except KafkaError as error:
             outcome, message = "failed", error.message
         except ClusterNotFoundError as error:
@@ -100,7 +100,7 @@ class BrokerFencer:
         except NotLeaderError:
             return
         except Exception as error:  # noqa: BLE001 - this is a background task, so no caller would report it
-            outcome, message = "failed", f"internal error of Sluice: {error!r}"
+            outcome, message = "failed", (f"internal error in Sluice: {error!r}")
             _LOG.error("%s: %s couldn't be fenced", key, pod, exc_info=error)
         if self._is_leader():
             self._report_outcome(key, f"the container of {pod} died ({dead.how})", outcome, message)
@@ -113,8 +113,8 @@ class BrokerFencer:
             return
         if outcome == "failed":
             detail = (
-                "Sluice couldn't tell the controllers that this node died, so they notice it only when its session"
-                f" times out: {detail}"
+                "Sluice couldn't notify the controllers, so they detect the failure only when the node's session "
+                f"times out: {detail}"
             )
         self._context.events.publish(cluster, "Warning", Reason.NODE_DIED, f"{what}: {detail}")
 
@@ -200,10 +200,12 @@ async def _request_fencing(
         if answer is not FencingResult.NOT_ACTIVE:
             break
         await asyncio.sleep(_AGAIN)
-    what = f"its registration as broker {dead.node} (epoch {dead.broker_epoch})"
+    what = f"broker {dead.node} (broker epoch {dead.broker_epoch})"
     if answer is FencingResult.FENCED:
-        return "fenced", f"{what} was fenced by controller {controller.address}, so that other replicas lead"
-    return "late", f"{what} is over"
+        return "fenced", (
+            f"{what} was fenced by controller {controller.address}, so that other brokers take over as leaders"
+        )
+    return "late", (f"the registration of {what} has already ended")
 
 
 async def _resign(controller: ControllerClient, node: int, epoch: int, turn: int, begun: float) -> None:
@@ -233,8 +235,8 @@ async def _first_decisive_answer(tasks: list[asyncio.Task[tuple[str, str] | None
         raise refused
     return (
         "resigned",
-        f"it wasn't registered as a broker; {format_count(notified, 'other controller', 'know')} that "
-        "it no longer leads",
+        f"the node wasn't registered as a broker. Sluice notified {format_count(notified, 'other controller')} that "
+        "the node is no longer the active controller",
     )
 
 

@@ -50,8 +50,8 @@ async def recover_lost_nodes(
         if homeless and policy is LostVolume.REPLACE:
             name = homeless[0].name
             message = (
-                f"can't check whether the volume of {name} is lost: the operator lacks the right to get and list "
-                f"nodes, and to get persistentvolumes ({error})"
+                f"can't check whether the volume of {name} is lost, because the operator doesn't have permission to "
+                f"get and list nodes, and to get persistentvolumes ({error})"
             )
             return [Problem(Reason.MACHINE_LOST, message, waiting=True)]
         return []
@@ -121,5 +121,7 @@ async def _ask(context: Context, cluster: Cluster) -> KafkaState | None:
         admin = await context.clusters.admin_of(cluster.key)
         return await read_kafka_state(admin)
     except (KafkaError, ClusterNotReadyError) as error:
-        _LOG.info("%s: lost volumes aren't replaced yet, since Sluice can't ask Kafka: %s", cluster.key, error.message)
+        _LOG.info(
+            "%s: lost volumes aren't replaced yet, because Sluice can't query Kafka: %s", cluster.key, error.message
+        )
         return None

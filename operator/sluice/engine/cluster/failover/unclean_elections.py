@@ -52,7 +52,10 @@ async def run_unclean_elections(
             continue
         records.append(now)
         if not now.over:
-            waits = f"{_partition_of(now)} waits for its unclean election: no replica of it can lead yet"
+            waits = (
+                f"the unclean election for {_partition_of(now)} is waiting, because none of its replicas can become "
+                "the leader yet"
+            )
             problems.append(Problem(Reason.UNCLEAN_ELECTION, waits, waiting=True))
     serving = {broker.id for broker in description.active_brokers}
     new = []

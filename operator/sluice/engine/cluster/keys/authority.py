@@ -105,10 +105,16 @@ class KeySecret:
             return None
         chain = chain_in(self._objects, self.name, now)
         defect = authority_defect(self._objects, self.subject, chain, now) if chain else None
-        why = defect.message if defect else None if chain else "ca.key or ca.crt is malformed. Provide them again"
+        why = (
+            defect.message
+            if defect
+            else None
+            if chain
+            else ("ca.key or ca.crt is malformed. Replace them with valid files")
+        )
         if why is not None and in_force and pki.first_certificate(self.pair.cert_pem) not in in_force:
             return UserError(Reason.CERTIFICATE_REFUSED, f"Secret {self.name}: {why}")
-        self.warnings = [f"the CA in Secret {self.name} signs, but {why}"] if why else []
+        self.warnings = [f"the CA in Secret {self.name} is in use, but {why}"] if why else []
         return None
 
     def replaced_ca_error(self, in_force: Collection[str]) -> UserError | None:
@@ -127,9 +133,9 @@ class KeySecret:
         rotate = f"run kubectl sluice rotate cluster {self._objects.cluster.name} --{self.subject.value}"
         return UserError(
             Reason.IDENTITY_MISMATCH,
-            f"Secret {self.name} has a CA again that Sluice has replaced, and that may have leaked. If a tool writes"
-            " this Secret, stop it. Then restore the Secret's latest version, or for a new CA"
-            f" {'delete the Secret' if self.subject is Subject.QUORUM_CA else rotate}",
+            f"Secret {self.name} contains an old CA that Sluice has already replaced, and that may have leaked. If a "
+            "tool overwrites this Secret, stop the tool. Then restore the Secret's latest version or, to get a new "
+            f"CA, {'delete the Secret' if self.subject is Subject.QUORUM_CA else rotate}",
         )
 
     @property
@@ -147,8 +153,8 @@ class KeySecret:
         if (source := self.data.get(SOURCE)) is None and self.has_own_name:
             return None
         return (
-            f"{NOUNS[self.subject]} in Secret {source or self.name} is your own, so Sluice doesn't replace it: "
-            "supply its successor yourself"
+            f"you provided {NOUNS[self.subject]} in Secret {source or self.name}, so Sluice doesn't replace it: "
+            "provide the next CA yourself"
         )
 
     def lifetime_problems(self) -> list[Problem]:
@@ -189,7 +195,7 @@ class KeySecret:
             request, refused = asked, None
         elif kept and open_rotation_request(self.subject, annotations, self.history, self.before):
             request = asked
-            refused = f"{kept}. To clear this refusal, remove the cluster's annotation {self.subject.annotation}"
+            refused = f"{kept}. To clear this message, remove the cluster's annotation {self.subject.annotation}"
         if self._outdated and self.before.since and self.before.expires:
             life = CertificateLife(self.before.since, self.before.expires)  # these dates expose the old CA
         return KeyStatus(
@@ -227,7 +233,9 @@ class WantedAuthority:
         now, secret = self._context.clock(), self.secret
         if not secret.exists:
             if signing is not None:
-                message = f"Secret {secret.name} was missing: Sluice has created it again, with the CA that signs now"
+                message = (
+                    f"Secret {secret.name} was missing, so Sluice recreated it with the CA that is currently in use"
+                )
                 self._context.events.publish(self._cluster, "Warning", Reason.IDENTITY_MISMATCH, message)
             await secret.write(key_pair_data(signing or self._create_authority(now)))
         elif (history := secret.due_rotation(self._renew_at(), now)) is not None:
@@ -237,7 +245,7 @@ class WantedAuthority:
         if (error := secret.refusal(in_force, now) or secret.replaced_ca_error(in_force)) is not None:
             if signing is None or not in_force:
                 raise error
-            self.problems.append(Problem(error.reason, f"{error.message}. Until then, the present CA signs"))
+            self.problems.append(Problem(error.reason, f"{error.message}. Until then, the current CA remains in use"))
             return signing
         self.problems += secret.lifetime_problems()
         return secret.pair

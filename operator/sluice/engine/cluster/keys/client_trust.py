@@ -96,8 +96,9 @@ class SecretsWithoutCa:
         if not self.left_out:
             return []
         return [
-            f"{name_items('Secret', self.left_out, 'lack')} {what}, and clients without it will refuse the brokers:"
-            " Sluice updates a User's Secret only while the User is ready and not paused"
+            f"{name_items('Secret', self.left_out, 'are')} missing {what}, so clients that use these credentials will "
+            "reject the brokers' certificates. Sluice updates a User's Secret only while the User is ready and not "
+            "paused"
         ]
 
 

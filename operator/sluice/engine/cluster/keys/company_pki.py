@@ -138,7 +138,11 @@ class CertificateSources:
             return SourceContents(name, refused, refused)
         except KubeError as error:
             # Such as cert-manager's webhook that is down. Kafka runs without it, so everything else goes on.
-            remedy = "Upgrade Sluice's chart" if isinstance(error, ForbiddenError) else "Check that cert-manager runs"
+            remedy = (
+                "Upgrade Sluice's chart"
+                if isinstance(error, ForbiddenError)
+                else ("Check that cert-manager is running")
+            )
             failed = CertificateDefect(f"Sluice can't read or write Certificate {name} ({error}). {remedy}")
             return SourceContents(name, failed, failed)
         return SourceContents(
@@ -165,7 +169,7 @@ class CertificateSources:
         key, own = ("ca.key", "ca.crt") if "ca.key" in files and "tls.key" not in files else ("tls.key", "tls.crt")
         if missing := [name for name in (own, key) if not files.get(name, "").strip()]:
             return CertificateDefect(
-                f"there is no {' and no '.join(missing)}. Create it with kubectl create secret tls"
+                f"there is no {' and no '.join(missing)}. Create the Secret with kubectl create secret tls"
             )
         certificates = {name: files[name] for name in (own, "ca.crt") if name in files}
         if (further := source.ca_secret_ref) is not None:
@@ -234,8 +238,8 @@ class CompanyAuthorities:
     def notes(self) -> list[str]:
         """Warnings on hand-placed CAs that were moved aside in their Secret for a CA of ``spec.keys``."""
         return [
-            f"Secret {secret.name} keeps the CA that was put there by hand as {stem}.crt and {stem}.key, because"
-            " spec.keys names another CA: save both, and remove them from the Secret"
+            f"spec.keys specifies another CA, so the CA that was added manually to Secret {secret.name} is kept there "
+            f"as {stem}.crt and {stem}.key. Save both files, and remove them from the Secret"
             for secret in (self._listeners, self._clients)
             for stem in sorted({key.partition(".")[0] for key in secret.data if key.startswith(_KEPT)})
         ]
@@ -267,7 +271,7 @@ class CompanyAuthorities:
                 values |= key_pair_data(secret.pair, f"{_KEPT}{key_digest(secret.pair.key_pem)[:8]}")
             await secret.write(values | (self._issuers(taken) if for_listeners else {}))
         if (report := offer.to_report(choice.defect)) is not None:
-            meanwhile = "The present CA stays in use" if secret.exists else "Until then Sluice creates no node"
+            meanwhile = ("The current CA remains in use") if secret.exists else ("Until then, Sluice creates no nodes")
             self.problems.append(report.as_problem(f"keys.{'ca' if for_listeners else 'clientsCa'}", meanwhile))
 
     def _choose(self, secret: KeySecret, offer: SourceContents) -> CertificateChoice:
@@ -283,12 +287,14 @@ class CompanyAuthorities:
 
     def _find_obstacle(self, secret: KeySecret, offer: SourceContents) -> CertificateDefect | None:
         if offer.secret_name in (self._listeners.name, self._clients.name):
-            return CertificateDefect("Sluice keeps its own copy of the CA. Provide yours in a Secret of another name")
+            return CertificateDefect(
+                "Sluice uses this Secret for its own copy of the CA. Provide your CA in a Secret with another name"
+            )
         for owner in (self._objects.get("Secret", secret.name) or {}).get("metadata", {}).get("ownerReferences") or ():
             if owner.get("controller") and owner["kind"] != self._cluster.key.kind:
                 return CertificateDefect(
-                    f"the CA can't be copied to Secret {secret.name}, because {owner['kind']} {owner['name']} controls "
-                    "it. Give that controller another Secret to write"
+                    f"the CA can't be copied to Secret {secret.name}, because {owner['kind']} {owner['name']} "
+                    "controls that Secret. Configure that controller to write to another Secret"
                 )
         return None
 
@@ -336,10 +342,10 @@ def presented_before_reload(cluster: Cluster) -> PresentedCertificates:
     if not company_pki.sources_of(cluster.spec):
         return PresentedCertificates()
     wait = CertificateDefect(
-        "your certificates are used as soon as all brokers have been restarted for spec.keys", transient=True
+        "your certificates will be used as soon as all brokers have restarted to enable spec.keys", transient=True
     )
     return PresentedCertificates(
-        problems=[wait.as_problem("keys", "Until then brokers present Sluice's own certificates")]
+        problems=[wait.as_problem("keys", "Until then, brokers present Sluice's own certificates")]
     )
 
 
@@ -395,7 +401,7 @@ class ListenerCertificates:
             )
             if wait and wait.planned:
                 left_out = (
-                    lacking.get(listener.taken.root.pem, SecretsWithoutCa()).notes("the new root")
+                    lacking.get(listener.taken.root.pem, SecretsWithoutCa()).notes("the new root CA")
                     if listener.taken
                     else []
                 )
@@ -511,11 +517,11 @@ def _problem(
 ) -> Problem:
     """The problem for a listener's certificate defect, saying what brokers present meanwhile."""
     if chain is not None and chain.valid_at(now):
-        meanwhile = f"Brokers keep the present certificate, which expires at {format_time(chain.not_after)}"
+        meanwhile = f"Brokers keep their current certificate, which expires at {format_time(chain.not_after)}"
         if stopped:
             meanwhile += ". Brokers whose host names aren't in that certificate aren't created or changed"
     elif stopped:
-        meanwhile = "Until then Sluice creates no broker"
+        meanwhile = "Until then, Sluice creates no brokers"
     else:
-        meanwhile = "Until then brokers present Sluice's own certificates"
+        meanwhile = "Until then, brokers present Sluice's own certificates"
     return defect.as_problem(f"listener {listener}", meanwhile)

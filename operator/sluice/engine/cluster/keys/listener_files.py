@@ -193,7 +193,10 @@ class ListenerFiles:
         for listener in self._cluster.spec.listeners:
             name, given = keystore_file(listener.name), want.keystores.get(listener.name)
             if given is not None and (why := pki.explain_bad_keystore(given, self._context.clock())) is not None:
-                message = f"listener {listener.name} of {want.node.name} keeps its certificate, since the new one {why}"
+                message = (
+                    f"listener {listener.name} of {want.node.name} keeps its current certificate, because the new one "
+                    f"{why}"
+                )
                 self.problems.append(Problem(Reason.INVALID_SPEC, message))
                 files[name] = kept.get(name)
             else:
@@ -251,7 +254,7 @@ class ListenerFiles:
                 self.presented_expiry[stored.node] = end
             expected = pki.certificates_in(stored.files.get(keystore_file(listener), ""))[:1]
             if pki.certificates_in(shown.certificate) != expected:
-                return f"listener {listener.lower()} presents an earlier certificate"
+                return f"listener {listener.lower()} still presents an older certificate"
             if shown.failure:
-                return f"listener {listener.lower()} refuses a client of the new CA: {shown.failure}"
+                return f"listener {listener.lower()} rejects client certificates from the new CA: {shown.failure}"
         return None

@@ -85,7 +85,7 @@ class ListenersAuthority:
         self.trusted = bundle_certificates(first, signer.authority or "", former)
         await self._publish(bundle_certificates(wanted.cert_pem, self.signing.cert_pem if self.signing else "", former))
         if signer.authority != present.authority:
-            message = "the new listeners' CA signs the brokers' certificates from now on"
+            message = "the brokers' certificates are now signed by the new listeners' CA"
             text = ". ".join([message, *self._left_out])
             self._context.events.publish(
                 self._cluster, "Warning" if self._left_out else "Normal", Reason.AUTHORITY_REPLACED, text

@@ -148,9 +148,9 @@ class QuorumKeys:
         """The entry of the quorum's CA in ``status.keys``, with the progress of a rotation."""
         behind, under_way = self._nodes_of_other_ca(self._context.clock()), None
         if self.error is None and not self.settled:
-            under_way = "nodes are restarted twice: to trust the new CA, and then to use it"
+            under_way = "each node restarts twice, first to trust the new CA and then to use it"
         elif self.error is None and behind:
-            under_way = f"{name_items('node', behind, 'are')} still to be restarted with a certificate of the new CA"
+            under_way = f"{name_items('node', behind)} must still restart with a certificate from the new CA"
         ends = [pki.certificate_expiry(ca) for ca in pki.certificates_in(self.secret.data.get(_FORMER, ""))]
         status = self.secret.status(self._life(), self._renew_at(), under_way)
         return status.model_copy(update={"former_trusted_until": max(filter(None, ends), default=None)})

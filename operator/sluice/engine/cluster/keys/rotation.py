@@ -93,9 +93,9 @@ class ReloadedKeys:
         if ca.signing is None and not ca.wanted.secret.exists and self._files.all():
             raise UserError(
                 Reason.IDENTITY_MISMATCH,
-                f"Secret {ca.wanted.secret.name} with the CA that brokers and clients trust is missing, and so is its"
-                f" copy in {ca.issuer.name}: restore one of them from a backup, or create Secret"
-                f" {ca.wanted.secret.name} with another CA",
+                f"Secret {ca.wanted.secret.name}, which contains the CA that brokers and clients trust, is missing, "
+                f"and so is its copy in {ca.issuer.name}. Restore one of them from a backup, or create Secret "
+                f"{ca.wanted.secret.name} with another CA",
             )
         wanted = await ca.wanted.ensure(ca.signing)
         for_clients = await self._clients_ca.ensure(issuer.pair)
@@ -211,7 +211,8 @@ class ReloadedKeys:
         if signing is None:
             if stored is None:
                 raise unusable_ca_error(
-                    self._ca.issuer.name, "the CA that brokers trust is missing, and a broker needs it"
+                    self._ca.issuer.name,
+                    "the CA that brokers trust is missing, and it is needed to sign a broker's certificate",
                 )
             return stored.pair
         if stored is not None and not changed:
@@ -245,7 +246,9 @@ class ReloadedKeys:
     def _clients_status(self) -> KeyStatus:
         issuer = ClientsIssuer(self._context, self._objects)
         waits = issuer.pair != self._clients_ca.secret.pair and not self._clients_ca.problems
-        status = self._clients_ca.status("the new CA signs as soon as every broker trusts it" if waits else None)
+        status = self._clients_ca.status(
+            "the new CA will start signing certificates as soon as every broker trusts it" if waits else None
+        )
         return status.model_copy(update={"former_trusted_until": issuer.former_until})
 
 
@@ -292,7 +295,7 @@ async def _reload(cluster: Cluster, admin: KafkaAdmin, broker: int) -> None:
         async with asyncio.timeout(_SECONDS):
             await admin.alter_broker_configs(_NO_CHANGE, broker=broker)
     except (KafkaError, TimeoutError) as error:
-        _LOG.info("%s: broker %d is asked again to reload its certificates: %r", cluster.key, broker, error)
+        _LOG.info("%s: broker %d didn't reload its certificates, will try again: %r", cluster.key, broker, error)
 
 
 async def _audit(context: Context, cluster: Cluster, admin: KafkaAdmin, keys: KeysView) -> KeysView:
@@ -303,7 +306,7 @@ async def _audit(context: Context, cluster: Cluster, admin: KafkaAdmin, keys: Ke
         async with asyncio.timeout(_SECONDS):
             await context.audit.write(cluster, cluster, admin, records)
     except (KafkaError, TimeoutError) as error:
-        _LOG.warning("%s: a rotation isn't in the audit log yet, and Sluice retries: %r", cluster.key, error)
+        _LOG.warning("%s: can't write a rotation to the audit log, will try again: %r", cluster.key, error)
         return replace(keys, again=min(keys.again, _AUDIT_AGAIN))
     for record in records:
         context.events.publish(cluster, "Normal", record.fact.value, record.detail["message"])
@@ -317,7 +320,7 @@ async def _audit(context: Context, cluster: Cluster, admin: KafkaAdmin, keys: Ke
 
 def _record(subject: Subject, rotation: Rotation) -> AuditEntry:
     requested = f" at the request of {rotation.by}" if rotation.by else ""
-    message = f"Sluice replaces {NOUNS[subject]}{requested}: {rotation.why}"
+    message = f"Sluice is replacing {NOUNS[subject]}{requested}: {rotation.why}"
     detail = {"keys": subject.value, "message": message, **({"by": rotation.by} if rotation.by else {})}
     return AuditEntry(
         AuditFact.KEYS_ROTATED, detail, distinct=f"{subject.value} {rotation.number}", at=format_time(rotation.at)

@@ -41,10 +41,11 @@ class UntrustedBrokers:
             return []
         self._in_order.discard(cluster.key)
         message = (
-            f"{name_items('broker', nodes, 'present')} a certificate of a CA that the cluster's Secrets don't have, so "
-            "the operator and restarted clients can't connect. The Secrets were probably restored from before a "
-            f"rotation: restore later ones, or delete {name_items('pod', [names.pod(node) for node in nodes])} "
-            "together. Then brokers trust the CA of the backup again: if it has leaked, rotate it again"
+            f"{name_items('broker', nodes, 'present')} a certificate from a CA that isn't in the cluster's Secrets, "
+            "so the operator and restarted clients can't connect. The Secrets were probably restored from a backup "
+            "taken before a CA rotation. Restore newer Secrets, or delete "
+            f"{name_items('pod', [names.pod(node) for node in nodes])} at the same time. Deleting the pods makes the "
+            "brokers trust the CA from the backup again, so rotate that CA again if it has leaked"
         )
         return [Problem(Reason.IDENTITY_MISMATCH, message)]
 

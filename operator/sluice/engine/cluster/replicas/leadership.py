@@ -53,7 +53,9 @@ class LeaderBalancer:
         try:
             return not await self.restore(cluster, kafka.snapshot, ready)
         except KafkaError as error:  # the cluster serves all the same
-            _LOG.info("%s: can't return leaderships to the preferred brokers yet: %s", cluster.key, error.message)
+            _LOG.info(
+                "%s: can't move partition leadership back to the preferred leaders yet: %s", cluster.key, error.message
+            )
             self.clear_metrics(cluster.key)
             return True
 
@@ -109,5 +111,5 @@ async def _spread_internal_topics(admin: KafkaAdmin, topics: Iterable[TopicDescr
 
 def _describe_elections(before: Leadership, after: Leadership) -> str:
     back = {broker: misplaced - after.misplaced.get(broker, 0) for broker, misplaced in before.misplaced.items()}
-    parts = [f"{count} of broker {broker}" for broker, count in sorted(back.items()) if count > 0]
-    return f"leaderships have gone back to the preferred brokers: {', '.join(parts)}" if parts else ""
+    parts = [f"{count} to broker {broker}" for broker, count in sorted(back.items()) if count > 0]
+    return (f"partition leadership has moved back to the preferred leaders: {', '.join(parts)}") if parts else ""

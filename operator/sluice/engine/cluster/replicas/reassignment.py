@@ -49,15 +49,17 @@ from sluice.plan.text import join_some, name_items
 _LOG = logging.getLogger(__name__)
 
 _BEGINS: Final = {
-    Transfer.DRAINING: "the spec no longer has {}: it is removed as soon as other nodes have taken over its work",
-    Transfer.FILLING: "{} is new, and gets its share of replicas",
-    Transfer.REPLACED: "{} has been away for too long: its replicas are created again on other brokers",
-    Transfer.BALANCING: "replicas are being balanced over the brokers, as requested",
+    Transfer.DRAINING: "{} is no longer in the spec, and will be removed as soon as other nodes have taken over its "
+    "work",
+    Transfer.FILLING: "{} is new, so Sluice is moving a share of the existing replicas to it",
+    Transfer.REPLACED: "{} has been unavailable for too long, so Sluice is recreating its replicas on other brokers",
+    Transfer.BALANCING: "replicas are being balanced across the brokers, as requested",
 }
 _ENDS: Final = {
-    Transfer.FILLING: "{} has its share of replicas",
-    Transfer.BALANCING: "replicas are balanced over the brokers, as far as racks, sizes and free disk space allow",
-    Transfer.REPLACED: "{} is back, and has its replicas again",
+    Transfer.FILLING: "{} has received its share of replicas",
+    Transfer.BALANCING: "the rebalance is complete: replicas are balanced across the brokers, as far as racks, "
+    "partition sizes and free disk space allow",
+    Transfer.REPLACED: "{} is available again, and its replicas have moved back to it",
 }
 
 _SHARES: Final = (Transfer.FILLING, Transfer.BALANCING)
@@ -153,7 +155,7 @@ class ReplicaMover:
             if was is not is_ and template is not None:
                 message = template.format(node.name)
                 if is_ is None and was is Transfer.BALANCING and REBALANCE_ANNOTATION not in cluster.annotations:
-                    message = "replicas are no longer being balanced, because the annotation was removed"
+                    message = "the rebalance was stopped, because its annotation was removed"
                 events[message] = "Warning" if is_ is Transfer.REPLACED else "Normal"
         for message, type_ in events.items():  # once, where it is about all brokers
             self._context.events.publish(cluster, type_, Reason.REASSIGNING, message)
@@ -233,7 +235,11 @@ class ReplicaMover:
             answers = await admin.reassign(moves, resizes=False)
             refused = {name: error for name, error in answers.items() if error is not None}
             if refused:  # a topic was deleted, or a move has ended: it is planned again
-                _LOG.info("%s: not moved: %s", cluster.key, join_some([f"{name}: {e}" for name, e in refused.items()]))
+                _LOG.info(
+                    "%s: Kafka rejected these moves, which will be planned again: %s",
+                    cluster.key,
+                    join_some([f"{name}: {e}" for name, e in refused.items()]),
+                )
         if step.unrate:
             await admin.alter_broker_configs(dict.fromkeys(throttles.RATES))
 
@@ -302,8 +308,8 @@ class InternalTopics:
         admin = await self._context.clusters.admin_of(cluster.key)
         topics = (await admin.each_topic(sorted(wanted))).all()
         if moves := plan_more_replicas(topics, wanted, eligible_brokers(cluster, await admin.describe_cluster())):
-            growing = name_items("topic", sorted({place.topic for place in moves}), "get")
-            message = f"{growing} more replicas, because there are more brokers than when they were created"
+            growing = name_items("topic", sorted({place.topic for place in moves}))
+            message = f"Sluice is adding replicas to {growing}, because the cluster now has more brokers"
             self._context.events.publish(cluster, "Normal", Reason.REASSIGNING, message)
             return [
                 str(error) for error in (await change_replica_counts(self._context, cluster, admin, moves)).values()
@@ -395,7 +401,9 @@ class BrokerRemover:
                 # Retire the volume first: without its StatefulSet, an unmarked volume would bring the node back.
                 kept = await self._retire(cluster, names.volume_claim(name))
                 await self._objects.delete(stateful_set)
-                message = f"{name} was removed: it had no replicas left, and {kept}"
+                message = (
+                    f"{name} was removed from the cluster after all of its replicas had moved to other brokers; {kept}"
+                )
                 self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, message)
 
     async def _retire(self, cluster: Cluster, name: str) -> str:
@@ -405,12 +413,13 @@ class BrokerRemover:
         held = all_held_topics(self._context.index).within(cluster.key)
         if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
             await self._objects.delete(claim)
-            return f"its volume {name} is deleted"
+            return f"its volume {name} was deleted"
         if labels.RETIRED_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             since = conditions.format_time(self._context.clock())
             await self._objects.patch(claim, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: since}}})
         if cluster.spec.deletion_policy is DeletionPolicy.DELETE:
             return (
-                f"its volume {name} is kept, because {name_items('topic', held, 'are')} held: delete it after the hold"
+                f"its volume {name} is kept, because {name_items('topic', held, 'are')} under a RetentionHold. Delete "
+                "the volume when the hold has ended"
             )
-        return f"its volume {name} is kept, as spec.deletionPolicy says"
+        return f"its volume {name} is kept, because spec.deletionPolicy is Retain"

@@ -89,11 +89,15 @@ def _vetoes(observed: ObservedCluster, kafka: KafkaView, cold: Mapping[int, str]
     vetoes = {}
     for node in (member.node for member in observed.view.members):
         if node.certificate_expired and kafka.may_answer:
-            vetoes[node.id] = f"{node.name}: {node.trouble}; Sluice restarts it if Kafka doesn't answer within a minute"
+            vetoes[node.id] = (
+                f"{node.name}: {node.trouble}. Sluice will restart it if Kafka doesn't respond within a minute"
+            )
         elif node.health is NodeHealth.READY and observed.settling and node.id in kafka.fenced:
-            vetoes[node.id] = f"{node.name} may just have started: Kafka doesn't list it as a broker yet"
+            vetoes[node.id] = (
+                f"Kafka doesn't list {node.name} as a broker yet, possibly because it has only just started"
+            )
         elif node.health is NodeHealth.READY and cold:
-            vetoes[node.id] = f"Sluice first warms up brokers that have just come back: {', '.join(cold.values())}"
+            vetoes[node.id] = f"Sluice is warming up brokers that have just restarted: {', '.join(cold.values())}"
     return vetoes
 
 

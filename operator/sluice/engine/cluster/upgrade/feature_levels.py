@@ -64,10 +64,12 @@ async def finalise_features(
     ]
     due = is_requested or (cluster.spec.upgrade or Upgrade()).finalize is Finalize.AFTER_SOAK
     if due and left and former:
-        message = f"feature levels are raised after the removal of {join_some(former)}, which the spec no longer has"
+        message = (
+            f"Sluice will raise the feature levels after it has removed {join_some(former)} (no longer in the spec)"
+        )
         problems.append(Problem(Reason.WAITING_FOR_NODES, message, waiting=True))
     elif due and left and unready:
-        message = f"feature levels are raised when all nodes are ready, also {join_some(unready)}"
+        message = f"Sluice will raise the feature levels when all nodes are ready. Waiting for {join_some(unready)}"
         problems.append(Problem(Reason.WAITING_FOR_NODES, message, waiting=True))
     elif due:
         try:
@@ -79,7 +81,9 @@ async def finalise_features(
                 message = f"feature {change.name} was raised from level {change.level} to {change.to}"
                 context.events.publish(cluster, "Normal", Reason.FINALIZED, message)
         except KafkaRefusedError as error:
-            problems.append(Problem(error.reason, f"Kafka refuses to raise a feature level: {error.message}"))
+            problems.append(
+                Problem(error.reason, f"Kafka rejected the request to raise a feature level: {error.message}")
+            )
     finalized = token if is_requested and not left else None
     return replace(view, identity=known, features=left, finalized=finalized, problems=problems)
 

@@ -60,13 +60,13 @@ def node_states(
         recovery = objects.recoveries.get(node.name)
         health, trouble = pod_health(pod, now, recovery)
         if pod is None and stateful_set is not None:
-            trouble = f"it has no pod yet; if that lasts, the Events of StatefulSet {node.name} say why"
+            trouble = f"it has no pod yet. If this persists, check the Events of StatefulSet {node.name}"
         if pod_blocked := health is NodeHealth.STARTING and node.name in objects.delays:
             trouble = objects.delays[node.name]
         end = ends.get(node.name) if health is NodeHealth.READY else None
         certificate_expired = end is not None and end <= now
         if certificate_expired:
-            trouble = f"its certificate expired at {end:%Y-%m-%dT%H:%MZ}, so nobody can connect to it any more"
+            trouble = f"its certificate expired at {end:%Y-%m-%dT%H:%MZ}, so new connections to it fail"
         lacks = explain_missing_needs(wanted, objects.absent)
         if lacks and health is not NodeHealth.READY:
             trouble = lacks
@@ -102,13 +102,13 @@ def why_stale(pod: Mapping[str, Any] | None, desired: Mapping[str, Any] | None) 
     template = desired["spec"]["template"]
     running, asked = [container_of(body, OWN_CONTAINER).get("image", "") for body in (pod, template)]
     if not is_same_image(asked, running):
-        return f"image {asked}"
+        return f"change to image {asked}"
     changed = files_of(template) - files_of(pod)
     if any("-config-" in name for name in changed):
-        return "its configuration has changed"
+        return "the configuration has changed"
     if changed:
-        return "its certificate or the CAs that it trusts have changed"
-    return "its pod template has changed"
+        return "the node's certificate or trusted CAs have changed"
+    return "the pod template has changed"
 
 
 def readiness_times(objects: ClusterObjects, nodes: Sequence[Node]) -> dict[str, datetime]:

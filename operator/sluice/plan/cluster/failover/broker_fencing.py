@@ -75,16 +75,16 @@ def find_dead_node(pod: Mapping[str, Any], known: Container[str], now: datetime)
         return NoFencing("it is neither a broker nor a controller")
     ended = _terminated_state(pod)
     if ended is None:
-        return NoFencing("its container hasn't ended")
+        return NoFencing("its container hasn't exited")
     container = str(ended.get("containerID") or "")
     if not container or container in known:
         return NoFencing("this failure has been handled already" if container else "its container never ran")
     epochs = _epochs(ended.get("message"))
     if epochs is None:
-        return NoFencing("it left no termination message: it was told to stop, or announced its end to Kafka itself")
+        return NoFencing("it left no termination message, so it either stopped on request or notified Kafka itself")
     finished = ended.get("finishedAt")
     if not finished or now - datetime.fromisoformat(finished) > _TOO_LATE:
-        return NoFencing("it died so long ago that Kafka has noticed")
+        return NoFencing("it died so long ago that Kafka has already detected the failure")
     how = f"{ended.get('reason') or 'ended'}, exit code {ended.get('exitCode')}"
     return DeadNode(int(node), container, *epochs, how)
 

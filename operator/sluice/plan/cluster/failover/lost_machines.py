@@ -34,12 +34,12 @@ class PodRemoval(Enum):
     """A way to remove a pod from a lost machine on which Kubernetes would leave it for ever."""
 
     DELETE = (
-        "its machine is out of service (taint node.kubernetes.io/out-of-service), and Kubernetes "
-        "leaves the pod there, because the pod tolerates that taint. So Sluice deletes the pod"
+        "this Kubernetes node is out of service (taint node.kubernetes.io/out-of-service). Kubernetes doesn't evict "
+        "the pod, because the pod tolerates that taint, so Sluice is deleting the pod"
     )
     FORCE = (
-        "its machine is shut down, as the cloud provider says, and can't confirm that the pod has ended. "
-        "So Sluice removes the pod from Kubernetes"
+        "the cloud provider reports that this Kubernetes node is shut down, so its kubelet can't confirm that the pod "
+        "has stopped. Sluice is force-deleting the pod"
     )
 
 
@@ -156,29 +156,32 @@ def plan_lost_volume(
         coming: names of other nodes that are starting, perhaps with an empty volume.
         kafka: Kafka's state; None if it can't be asked, or its first quorum isn't complete.
     """
-    name, location = lost.node.name, f"volume {lost.claim} is on {lost.where}"
+    name, location = lost.node.name, (f"volume {lost.claim} is on Kubernetes node {lost.where}")
     kubectl = f"kubectl -n {lost.namespace}"
     if policy is LostVolume.RETAIN:
         patch = f"""patch messagingcluster.sluice.dev {lost.cluster} --type=merge -p '{_REPLACE}'"""
         return KeepLostVolume(
-            f"{location}. It is kept, in case the machine returns. To give {name} an empty volume on another "
-            f"machine as soon as other brokers have all of its data: {kubectl} {patch}"
+            f"{location}. Sluice keeps the volume, in case that Kubernetes node returns. To start {name} elsewhere "
+            f"with an empty volume as soon as other brokers have all of its data, run: {kubectl} {patch}"
         )
-    soon = f"{location}. {name} gets an empty volume on another machine as soon as that loses no data. Waiting: "
+    soon = (
+        f"{location}. Sluice will start {name} elsewhere with an empty volume as soon as no data can be lost. Waiting: "
+    )
     if kafka is None:
         return ReplaceLater(
-            f"{soon}Kafka doesn't answer, or its first quorum was never complete. If several machines are "
-            "missing, bring one of them back"
+            f"{soon}Kafka isn't responding, or its controllers have never formed their initial quorum. If several "
+            "Kubernetes nodes are down, bring one of them back"
         )
     if danger := _explain_danger(lost.node, kafka):
         return ReplaceLater(f"{soon}{danger}")
     if missed := _unmet_conditions(lost, coming, kafka):
         return ReplaceLater(
-            f"{soon}{'; '.join(missed)}. To go on at once and lose what only this volume has: {kubectl} "
-            f"delete persistentvolumeclaim {lost.claim}"
+            f"{soon}{'; '.join(missed)}. To continue immediately, and lose any data that exists only on this volume, "
+            f"run: {kubectl} delete persistentvolumeclaim {lost.claim}"
         )
     return ReplaceVolume(
-        f"{location}. {name} gets an empty volume on another machine, and copies its data from other nodes"
+        f"{location}. Sluice is starting {name} elsewhere with an empty volume, and its data will be copied from "
+        "other nodes"
     )
 
 
@@ -187,14 +190,14 @@ def _explain_danger(node: NodeState, kafka: KafkaState) -> str | None:
     quorum = kafka.quorum
     if node.id in kafka.brokers or node.id in quorum.caught_up:
         return (
-            f"Kafka still receives heartbeats from {node.name}, so its machine is running. To have the volume "
-            "replaced, turn that machine off"
+            f"Kafka still receives heartbeats from {node.name}, so its Kubernetes node is still running. Shut that "
+            "Kubernetes node down, so that Sluice can replace the volume"
         )
     if node.controller and len(quorum.caught_up) < quorum.majority:
         return (
-            f"a controller with an empty volume can join only when {quorum.majority} controllers are caught up, and "
-            f"now only {len(quorum.caught_up)} of {len(quorum.voters)} are. Bring back the machine of one of the other "
-            "controllers"
+            f"a controller with an empty volume can join only when {quorum.majority} controllers are caught up, but "
+            f"only {len(quorum.caught_up)} of {len(quorum.voters)} are. Bring back the Kubernetes node of one of the "
+            "other controllers"
         )
     # The last leader may be elected again on its return, even with an empty disk, and followers would truncate.
     leaderless = [
@@ -204,8 +207,8 @@ def _explain_danger(node: NodeState, kafka: KafkaState) -> str | None:
     ]
     if leaderless:
         return (
-            f"no other running broker has every record of {join_some(leaderless)}. Bring back a broker that has "
-            "them, or allow a leader that lacks some (spec.failover.uncleanElection)"
+            f"no other running broker has every record of {join_some(leaderless)}. Bring back a broker that has them, "
+            "or accept the loss of records with an unclean election (spec.failover.uncleanElection)"
         )
     return None
 
@@ -220,9 +223,9 @@ def _unmet_conditions(lost: StrandedNode, coming: Sequence[str], kafka: KafkaSta
     if short:
         reasons.append(f"these partitions have too few other in-sync replicas: {join_some(short)}")
     if coming:
-        reasons.append(f"{', '.join(coming)} must be back first, since nodes are recovered one at a time")
+        reasons.append(f"{', '.join(coming)} must be ready first, because Sluice recovers one node at a time")
     if not lost.place:
-        reasons.append("no other machine is ready that matches the rack and nodeSelector of its pool")
+        reasons.append("no other ready Kubernetes node matches the rack and nodeSelector of its pool")
     return reasons
 
 

@@ -36,15 +36,15 @@ class DiskTrouble(StrEnum):
 
 _DISK_ADVICE: Final[Mapping[DiskTrouble, str]] = {
     DiskTrouble.FULL: (
-        "its disk is full ({detail}): raise storage.size of its pool. Kafka starts again as soon as there is room"
+        "its disk is full ({detail}): raise storage.size in its pool. Kafka starts again as soon as there is free space"
     ),
     DiskTrouble.UNWRITABLE: (
-        "its disk can't be written ({detail}): check the volume and the machine, then delete the pod. The next pod"
-        " mounts the volume again"
+        "its disk isn't writable ({detail}): check the volume and the Kubernetes node, then delete the pod so that "
+        "the volume is mounted again"
     ),
     DiskTrouble.FAILED: (
-        "its disk fails ({detail}): replace the volume, if other replicas of its partitions are in sync. Until then a"
-        " new pod tries the same volume again"
+        "its disk has I/O errors ({detail}): replace the volume if other replicas of its partitions are in sync. A "
+        "new pod would otherwise use the same volume again"
     ),
 }
 

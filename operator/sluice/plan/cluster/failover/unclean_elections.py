@@ -54,7 +54,8 @@ def decide_unclean_election(
         )
     if returned := {*state.isr, *state.eligible} & serving:
         return ElectionRefused(
-            f"{place}: broker {_ids(returned)} is back, and will lead the partition without any loss in a moment",
+            f"broker {_ids(returned)} is available again, and is about to become the leader of {place} without losing "
+            "any records",
             True,
         )
     complete = {*state.isr, *state.eligible, *state.last_known} - serving
@@ -69,16 +70,16 @@ def decide_unclean_election(
         return ElectionAllowed(frozenset(complete))
     lost = (
         (
-            f"only broker {_ids(complete)} has all of its records. Bring that broker back if you can. To accept"
-            " the permanent loss of records that no other broker has"
+            f"only broker {_ids(complete)} has all of its records. Bring that broker back if you can. To accept the "
+            "permanent loss of records that no other broker has"
         )
         if complete
         else "no replica is known to have all of its records. To continue with the records that are left"
     )
     return ElectionRefused(
         (
-            f"{place} has no leader: {lost}, set in spec.failover.uncleanElection topicId: {state.topic_id}, "
-            f"leaderEpoch: {state.leader_epoch}"
+            f"{place} has no leader: {lost}, add these fields to its entry in spec.failover.uncleanElection: topicId: "
+            f"{state.topic_id}, leaderEpoch: {state.leader_epoch}"
         )
         + (f", abandon: [{_ids(complete)}]" if complete else "")
     )
@@ -130,9 +131,15 @@ def describe_election(record: UncleanElectionRecord) -> str:
     if record.leader is not None:
         done, lost = f"an unclean election made broker {record.leader} the leader of {place}", "had are lost"
     elif record.overtaken:
-        done, lost = f"{place} may have had an unclean election: its leader has changed since then", "had may be lost"
+        done, lost = (
+            (
+                f"an unclean election may have taken place for {place}, whose leader has changed since the election "
+                "was allowed"
+            ),
+            "had may be lost",
+        )
     else:
-        done, lost = f"{place} gets an unclean election", "has will be lost"
+        done, lost = (f"Sluice is starting an unclean election for {place}"), "has will be lost"
     abandoned = f"; records that only broker {_ids(record.abandoned)} {lost}" if record.abandoned else ""
     return f"{done}{abandoned}. Reason given for allowing it: {record.reason}"
 

@@ -52,7 +52,7 @@ def find_outside_cause(member: UpgradeNode, around: Surroundings) -> str | None:
     if _lacks_quorum(member, around):
         return "the controller quorum"
     if member.ready and any(other.ready and other.node.id in around.lagging for other in around.unchanged):
-        return "replication, which lags on nodes that aren't upgraded too"
+        return "replication, which is also lagging on nodes that aren't upgraded"
     return None
 
 

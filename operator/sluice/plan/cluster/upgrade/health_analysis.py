@@ -185,7 +185,7 @@ def _describe_objection(member: UpgradeNode, node: UpgradedNode, policy: Upgrade
         often = format_occurrences(member.restarts)
         return f"the container of {name} was restarted {often}" + (f": {member.ended}" if member.ended else "")
     if node.interruptions > MOST_INTERRUPTIONS:
-        return f"{name} became unready {format_occurrences(node.interruptions)} while it was watched"
+        return f"{name} became unready {format_occurrences(node.interruptions)} while Sluice was observing it"
     if member.worked and _time_unready(member, node, now) > timedelta(seconds=policy.progress_deadline_seconds):
         return f"{name} wasn't ready within {policy.progress_deadline_seconds} s: {trouble}"
     return ""

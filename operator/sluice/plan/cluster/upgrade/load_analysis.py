@@ -122,7 +122,7 @@ def _assess_missing_metrics(peers: Mapping[int, Collection[int]], loads: NodeLoa
     if not trouble:
         return AnalysisVerdict(
             AnalysisResult.UNKNOWN,
-            [f"metrics of node {join_some([str(n) for n in unread])} haven't been measured for long enough"],
+            [f"Sluice hasn't collected metrics from node {join_some([str(n) for n in unread])} for long enough yet"],
         )
     message = (
         f"metrics can't be read: {join_some(trouble, 2)} (to upgrade without them, set "
@@ -141,7 +141,7 @@ def _describe_overload(
         NEVER_BUSY,
     )
     collecting = _describe_excess(
-        f"garbage collections of node {node} took",
+        f"garbage collection on node {node} took",
         (load.collecting, [other.collecting for other in beside], None if before is None else before.collecting),
         (limits.max_gc_percent, limits.max_percent_of_others),
         NEVER_COLLECTING,
@@ -159,13 +159,13 @@ def _describe_excess(
     (part, beside, before), (most, most_of_others) = shares, allowed
     usual = median(beside) if beside else before
     if part * 100 > most and (usual is None or part > usual + ABOUT_AS_BUSY):
-        others = "" if usual is None else f", and nodes without the upgrade had {_percent(usual)}"
+        others = "" if usual is None else (f", and the value on nodes without the upgrade was {_percent(usual)}")
         return [f"{what} {_percent(part)} of the time; the limit is {most} %{others}"]
     if beside and usual is not None and part > floor and part * 100 > usual * most_of_others:
         return [
             (
-                f"{what} {_percent(part)} of the time; the limit is {most_of_others} % of what it is on other "
-                f"nodes ({_percent(usual)})"
+                f"{what} {_percent(part)} of the time; the limit is {most_of_others} % of the value on other nodes "
+                f"({_percent(usual)})"
             )
         ]
     return []

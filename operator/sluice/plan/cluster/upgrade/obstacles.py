@@ -31,7 +31,7 @@ class Obstacle(Enum):
     DISK = "its disk"
     POD = "a new pod"
     """The pod is evicted, its machine is lost, or Kubernetes hasn't created the next pod yet."""
-    PLACEMENT = "a machine, quota or volume"
+    PLACEMENT = "a Kubernetes node, quota or volume"
     IMAGE = "its image"
     SETUP = "Kubernetes to start its container"
     """A policy refuses the pod, an init container doesn't complete, or the container can't be created."""

@@ -98,7 +98,7 @@ def assess_probes(
     if slow:
         return AnalysisVerdict(AnalysisResult.FAILED if warm else AnalysisResult.UNSETTLED, slow)
     if window.kafka is None:
-        unknown.append("Kafka doesn't answer, so the state of its partitions isn't known")
+        unknown.append("Kafka isn't responding, so the state of its partitions is unknown")
     else:
         # These only pause the upgrade: whether an upgraded node can catch up at all is judged in `health_analysis`.
         unknown += [*_describe_out_of_sync(upgraded, window.kafka), *_describe_below_minimum(upgraded, window.kafka)]
@@ -122,8 +122,8 @@ def assess_probe_failures(
         return AnalysisVerdict(
             AnalysisResult.UNKNOWN,
             [
-                f"the probe fails through broker {', '.join(map(str, [*ill, *also]))}: both through upgraded brokers"
-                " and through brokers that aren't upgraded"
+                f"the probe fails on broker {', '.join(map(str, [*ill, *also]))}, including brokers that aren't "
+                "upgraded, so the upgrade may not be the cause"
             ],
         )
     alike = len(ill) > 1 and not others and set(ill) == set(upgraded)
@@ -131,8 +131,8 @@ def assess_probe_failures(
         AnalysisResult.UNSETTLED if alike else AnalysisResult.FAILED,
         [
             (
-                f"the probe failed {format_occurrences(failing[broker].failures)} through broker {broker}; the limit "
-                f"is {policy.failure_limit}. The last error: {failing[broker].last_failure}"
+                f"the probe failed {format_occurrences(failing[broker].failures)} on broker {broker}; the limit is "
+                f"{policy.failure_limit}. The last error was: {failing[broker].last_failure}"
             )
             for broker in ill
         ],
@@ -173,7 +173,7 @@ def _describe_slow(
             took = median(_warm_samples(seconds))
             if took * 1000 > max(policy.max_latency_millis, millis_before.get(operation, 0) * ABOUT_AS_SLOW):
                 reasons.append(
-                    f"{operation} through broker {broker} took {_millis(took)} (median); the limit is "
+                    f"the probe's median {operation} latency on broker {broker} was {_millis(took)}; the limit is "
                     f"{policy.max_latency_millis} ms"
                 )
                 continue
@@ -182,9 +182,8 @@ def _describe_slow(
                 continue
             if took > median(beside) * policy.max_latency_percent / 100:
                 reasons.append(
-                    f"{operation} through broker {broker} took {_millis(took)} (median); the limit is "
-                    f"{policy.max_latency_percent} % of what it takes through other brokers "
-                    f"({_millis(median(beside))})"
+                    f"the probe's median {operation} latency on broker {broker} was {_millis(took)}; the limit is "
+                    f"{policy.max_latency_percent} % of the latency on other brokers ({_millis(median(beside))})"
                 )
     return reasons
 

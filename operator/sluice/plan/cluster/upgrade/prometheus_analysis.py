@@ -15,7 +15,7 @@ from typing import Final
 
 from sluice.api.upgrade_analysis import Query
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict, gravest_verdict
-from sluice.plan.text import format_occurrences, is_or_are
+from sluice.plan.text import format_occurrences
 
 ENOUGH: Final = 3
 """A query has passed after this many good answers in a row."""
@@ -58,7 +58,7 @@ class QueryResults:
         """These results with one more answer, which is good only if all ``values`` are within the limits."""
         query = self.question.query
         if not values:
-            return self.with_failure("the query returns no series")
+            return self.with_failure("Prometheus returned no series")
         if any(math.isnan(value) for value in values):
             return self.with_failure("the result isn't a number (NaN)")
         if query.max is not None and max(values) > query.max:
@@ -105,8 +105,8 @@ def assess_query_failures(answers: Iterable[QueryResults], tolerated: int) -> An
     """Fail an upgrade at once if a Prometheus query was beyond its limits more than ``tolerated`` times."""
     beyond = [
         (
-            f"{results.question.title} was beyond its limit {format_occurrences(results.beyond)}, and only {tolerated} "
-            f"{is_or_are(tolerated)} tolerated: {results.latest}"
+            f'the query "{results.question.title}" was outside its limit {format_occurrences(results.beyond)}, and '
+            f"failureLimit is {tolerated}. Latest result: {results.latest}"
         )
         for results in answers
         if results.beyond > tolerated
@@ -131,8 +131,9 @@ def _assess_results(results: QueryResults) -> AnalysisVerdict:
         return AnalysisVerdict(AnalysisResult.PASSED)
     if results.good:
         return AnalysisVerdict(
-            AnalysisResult.UNKNOWN, [f"{title} was within its limit {results.good} of {ENOUGH} times so far"]
+            AnalysisResult.UNKNOWN,
+            [f'the query "{title}" has passed {results.good} of the required {ENOUGH} times so far'],
         )
     if results.silent or not results.beyond:
-        return AnalysisVerdict(AnalysisResult.UNKNOWN, [f"{title} isn't known: {results.latest}"])
-    return AnalysisVerdict(AnalysisResult.UNSETTLED, [f"{title} is beyond its limit: {results.latest}"])
+        return AnalysisVerdict(AnalysisResult.UNKNOWN, [f'the query "{title}" has no result: {results.latest}'])
+    return AnalysisVerdict(AnalysisResult.UNSETTLED, [f'the query "{title}" is outside its limit: {results.latest}'])

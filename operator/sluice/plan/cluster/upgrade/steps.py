@@ -147,7 +147,7 @@ def plan_upgrade_step(record: UpgradeStatus | None, state: ObservedUpgrade, poli
         return _change_target(record, state, policy, now)
     if record is not None and record.phase is UpgradePhase.ROLLED_BACK and not (back and wanted):
         reverted = record.model_copy(update={"phase": UpgradePhase.REVERTED})
-        return RecordUpgrade(reverted, f"the spec no longer asks for the upgrade: {record.what}")
+        return RecordUpgrade(reverted, f"the change that was rolled back ({record.what}) is no longer in the spec")
     first = _decide_restarts(state)
     if not isinstance(first, NodesUpToDate) or not wanted:
         return first
@@ -157,7 +157,7 @@ def plan_upgrade_step(record: UpgradeStatus | None, state: ObservedUpgrade, poli
     if release_only and not (state.permission.forced or (state.permission.open and works)):
         return _defer_restarts(wanted, state.permission)
     begun = _begin_upgrade(None, state, policy, now)
-    return RecordUpgrade(begun, f"an upgrade of {format_count(len(wanted), 'node')} begins: {begun.what}")
+    return RecordUpgrade(begun, f"starting an upgrade of {format_count(len(wanted), 'node')}: {begun.what}")
 
 
 def _begin_upgrade(
@@ -253,7 +253,8 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
         if not permitted and chosen.node.id not in broken:
             if state.permission.forced:
                 return RecordUpgrade(
-                    record.model_copy(update={"at_once": True}), f"the upgrade continues: {record.what}"
+                    record.model_copy(update={"at_once": True}),
+                    f"continuing the upgrade without waiting for a maintenance window: {record.what}",
                 )
             return _defer_restarts(
                 [member for member in state.members if member.why_target is not None], state.permission
@@ -266,10 +267,10 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
 
 
 def _defer_restarts(members: Sequence[UpgradeNode], permission: RestartPermission) -> DeferRestarts:
-    what = next((member.why_target for member in members if member.why_target), "the former pod template")
+    what = next((member.why_target for member in members if member.why_target), "the previous pod template")
     return DeferRestarts(
-        f"{format_count(len(members), 'node', 'run')} the pod template of another Sluice release. The restart "
-        f"({what}) comes {permission.describe_next_chance()}"
+        f"{format_count(len(members), 'node', 'run')} pods from another Sluice release ({what}). The restart takes "
+        f"place {permission.describe_next_chance()}"
     )
 
 
@@ -294,7 +295,7 @@ def _soak(
         return _begin_rollback(record, early.why)
     end = since + timedelta(seconds=seconds)
     if now < end:
-        watched = f"{_share(state, upgraded)}, and observed until {format_time(end)}"
+        watched = f"{_share(state, upgraded)}; Sluice is observing the result until {format_time(end)}"
         unanswered = describe_silent_queries(window.answers)
         return SoakNodes(f"{watched}; {unanswered}" if unanswered else watched, paused=bool(unanswered))
     # A node that catches up is busy and slow, so it is measured afterwards.
@@ -340,13 +341,15 @@ def _soak(
         }
     )
     return RecordUpgrade(
-        passed, f"{len(upgraded)} of {_count_nodes(state)} upgraded nodes passed {seconds} s of observation"
+        passed,
+        f"the checks passed after {seconds} s of observation, with {len(upgraded)} of {_count_nodes(state)} nodes "
+        "upgraded",
     )
 
 
 def _begin_rollback(record: UpgradeStatus, why: Sequence[str]) -> RecordUpgrade:
     back = record.model_copy(update={"phase": UpgradePhase.ROLLING_BACK, "evidence": list(why)})
-    return RecordUpgrade(back, f"the upgrade is rolled back ({record.what}): {'; '.join(why)}", warning=True)
+    return RecordUpgrade(back, f"rolling back the upgrade ({record.what}): {'; '.join(why)}", warning=True)
 
 
 def _roll_back_nodes(record: UpgradeStatus, state: ObservedUpgrade, now: datetime) -> Decision:
@@ -371,12 +374,18 @@ def _change_target(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrad
             return waiting
     if any(not member.proven and not member.rolling_back for member in state.members):
         begun = _begin_upgrade(record, state, policy, now)
-        return RecordUpgrade(begun, f"the upgrade has a new target, and goes on from where the nodes are: {begun.what}")
+        return RecordUpgrade(
+            begun,
+            "the upgrade's target has changed, so Sluice is upgrading the nodes directly to the new target: "
+            f"{begun.what}",
+        )
     waiting = _decide_restarts(state)
     if not isinstance(waiting, NodesUpToDate):
         return waiting
     ended = record.model_copy(update={"phase": UpgradePhase.REVERTED, "ended_at": format_time(now), "nodes": []})
-    return RecordUpgrade(ended, f"the upgrade has been undone, since the spec no longer asks for it: {record.what}")
+    return RecordUpgrade(
+        ended, f"the upgrade has been undone, because its change is no longer in the spec ({record.what})"
+    )
 
 
 def _withdraw(record: UpgradeStatus, state: ObservedUpgrade) -> Decision:
@@ -386,7 +395,7 @@ def _withdraw(record: UpgradeStatus, state: ObservedUpgrade) -> Decision:
     if release_only and not stuck and not state.permission.granted:
         return _defer_restarts([member for member in state.members if not member.current], state.permission)
     back = record.model_copy(update={"phase": UpgradePhase.ROLLING_BACK, "evidence": [WITHDRAWN]})
-    return RecordUpgrade(back, f"the upgrade is rolled back ({record.what}): {WITHDRAWN}")
+    return RecordUpgrade(back, f"rolling back the upgrade ({record.what}): {WITHDRAWN}")
 
 
 def _decide_restarts(state: ObservedUpgrade) -> RestartNode | RestartWait | NodesUpToDate:
