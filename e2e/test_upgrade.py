@@ -142,7 +142,7 @@ def test_a_slow_canary_goes_back_by_itself_and_the_next_try_upgrades_all_nodes_u
     with Traffic(cluster.client(), "orders", rate=100) as traffic:
         # The harm has to begin early in the soak, also on a busy machine.
         impatient = {"canary": {"soakSeconds": 50}, "analysis": {"maxLatencyMillis": 500}}
-        rollout.goes_back({"version": "4.4.0", "upgrade": impatient}, "through broker", rollout.slow_down)
+        rollout.goes_back({"version": "4.4.0", "upgrade": impatient}, "on broker", rollout.slow_down)
         assert _images(cluster) == {"4.3.1"}, "with the data that a newer version has written meanwhile"
 
         cluster.patch({"upgrade": {"canary": WATCHED["canary"], "analysis": {"maxLatencyMillis": None}}})

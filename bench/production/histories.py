@@ -23,7 +23,7 @@ _SYMPTOMS: Final = {
     "the budget ignores the brokers of a removed pool": "Sluice never takes .*: an eviction .*has left the spec",
     "an eviction and a restart take two nodes down": "Sluice never takes .*: Sluice's stop .*just evicted",
     "finished moves stay throttled": "only moving partitions are throttled: .* doesn't move",
-    "a replaced broker blocks all drains": "drains can go on: .*other brokers have the replicas of",
+    "a replaced broker blocks all drains": "drains can go on: .*other brokers (have|are taking over) the replicas of",
     "a second change undoes the running upgrade": f"{_ROLLBACK}: the spec no longer asks for it",
     "a volume that somebody else grows stalls the cluster": "the cluster is ready: InvalidSpec: .*volumes can't shrink",
     "a rebalance leaves partitions on too few racks": "on as many racks as it can be: .*after a rebalance",

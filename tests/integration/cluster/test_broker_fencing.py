@@ -254,7 +254,7 @@ async def test_a_broker_whose_disk_becomes_read_only_is_fenced_at_once_and_comes
     node = cluster.nodes[1]
     failing = Disk(node.data.parent)
     failing.fail()
-    await dies_of_its_disk(node, admin, "its disk can't be written")
+    await dies_of_its_disk(node, admin, "its disk isn't writable")
     failing.unmount()
     failing.mount()
     await comes_back(node, admin)

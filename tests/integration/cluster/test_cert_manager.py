@@ -82,10 +82,10 @@ async def test_cert_manager_issues_and_renews_up_to_the_handshake(world: World, 
 
     async def says_that_the_issuer_is_not_ready() -> bool:
         world.index.put(await world.body(world.cluster))
-        with pytest.raises(Exception, match="Until then Sluice creates no node") as raised:
+        with pytest.raises(Exception, match="Until then, Sluice creates no nodes") as raised:
             await reconcile_cluster(world)
         await asyncio.sleep(0.2)
-        return "waits for Issuer company (Referenced issuer does not have a Ready" in str(raised.value)
+        return "is waiting for Issuer company (Referenced issuer does not have a Ready" in str(raised.value)
 
     async with asyncio.timeout(PATIENCE):
         while not await says_that_the_issuer_is_not_ready():

@@ -100,7 +100,7 @@ async def test_bad_input_leaves_the_certificate_in_force_and_says_what_to_do(wor
     }.items():
         await provide(world, "kafka-tls", files)
         assert words in (message := await ready_message(world))
-        assert "Brokers keep the present certificate" in message
+        assert "Brokers keep their current certificate" in message
         assert await in_keystore(world) == good.pem
     await apply(world, {"issuerRef": {"name": "vault"}})
     assert "cert-manager isn't installed" in await ready_message(world)

@@ -69,7 +69,7 @@ async def test_one_controller_becomes_three_and_they_move_while_others_die(clust
 
     # With two voters either could stop the cluster: the first one gets no vote before the second one is there, too.
     nodes[SECOND].start()
-    missing = "node-101 votes among the controllers as soon as it is caught up"
+    missing = "node-101 will be added to the quorum's voters as soon as it has caught up"
     assert await changed(cluster, admin, FIRST, SECOND, THIRD, until=missing) == []
     assert voters(await admin.describe_quorum()) == {FIRST}
     nodes[THIRD].start()
@@ -92,7 +92,7 @@ async def test_one_controller_becomes_three_and_they_move_while_others_die(clust
     rest = {one: f"node-{one}" for one in (FIRST, THIRD, FOURTH)}
     assert (
         explain_needed_controller(SECOND, rest, await admin.describe_quorum())
-        == "node-102 gets a vote among the controllers first"
+        == "waiting for node-102 to join the quorum's voters first"
     )
     await changed(cluster, admin, *rest, until="")
     quorum = await admin.describe_quorum()

@@ -80,7 +80,7 @@ async def test_what_is_missing_for_clients_from_outside_is_told_and_routes_go_wi
     async with gateway_api(world.as_user, "v1alpha2"):
         await reconcile_until_message(world, f"Gateway {world.namespace}/edge doesn't exist")
         await world.as_user.create(gateway(world.namespace, 443, f"*.{DOMAIN}"))
-        await reconcile_until_message(world, "hasn't answered")
+        await reconcile_until_message(world, "hasn't reported a status")
         made = await routes(world, "v1alpha2")
         assert set(made) == {f"demo-public-{end}" for end in ("bootstrap", 0, 1, 2)}
         accepted = {"type": "Accepted", "status": "True", "reason": "Accepted"}

@@ -421,7 +421,7 @@ async def test_controllers_are_added_and_taken_away_and_most_of_them_always_vote
     await world.events.flush()
     events = await world.list("Event", "events.k8s.io/v1")
     told = sorted(event["note"] for event in events if event["reason"] == "VotersChanged")
-    assert told == [f"demo-more-{node} votes among the controllers now" for node in (100, 101)]
+    assert told == [f"demo-more-{node} was added to the controller quorum as a voter" for node in (100, 101)]
 
     async def move_to(wanted: list[dict[str, object]], voters: set[int]) -> None:
         await apply_cluster(world, nodePools=wanted)

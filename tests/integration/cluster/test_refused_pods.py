@@ -111,7 +111,7 @@ async def test_nodes_whose_pods_a_quota_refuses_get_the_corrected_spec(
         await tell_refusal(world, stateful_set)
     await world.nodes.play_kubelet()
     await reconcile_cluster(world)
-    assert "Kubernetes refuses its pod: exceeded quota" in (await ready_condition(world))["message"]
+    assert "Kubernetes rejected its pod: exceeded quota" in (await ready_condition(world))["message"]
 
     (pool,) = (await world.body(world.cluster))["spec"]["nodePools"]
     pool["resources"]["limits"]["cpu"] = "1"

@@ -99,7 +99,7 @@ async def test_stray_folders_are_reported_and_deleted_unless_they_are_held(world
 
         [entry] = await reconcile_until(lambda found: [one.get("folders") for one in found] == [1])
         assert (entry["broker"], entry["size"]) == (away, "99.6Ki")
-        assert "those of topic held stay until their RetentionHold ends" in entry["message"]
+        assert "the folders of topic held are kept until their RetentionHold ends" in entry["message"]
         ready = await ready_condition(world)
         assert ready["status"] == "True"
         assert entry["message"] in ready["message"]

@@ -131,7 +131,7 @@ async def test_brokers_whose_pool_has_left_the_spec_go_on_as_they_are_while_they
     await reconcile_cluster(world)
     ready = await ready_condition(world)
     assert ready["status"] == "True"
-    assert "replicas are moved off demo-more-100, demo-more-101" in ready["message"]
+    assert "moving replicas off demo-more-100, demo-more-101" in ready["message"]
     body = await world.body(world.cluster)
     [going] = [c for c in body["status"]["conditions"] if c["type"] == "Reconciling"]
     assert going["reason"] == "ReassignmentBlocked"
@@ -156,8 +156,8 @@ async def test_controllers_that_kafka_cannot_remove_get_no_successors_so_that_th
         await reconcile_cluster(world)
     ready, status = await ready_condition(world), (await world.body(world.cluster))["status"]
     assert (ready["status"], ready["reason"]) == ("False", "ScaleDownRefused")
-    assert "not created yet: demo-others-100, demo-others-101, demo-others-102" in ready["message"]
-    assert "restore the former spec.nodePools" in ready["message"]
+    assert "hasn't created demo-others-100, demo-others-101, demo-others-102 yet" in ready["message"]
+    assert "restore the previous spec.nodePools" in ready["message"]
     assert (status["version"], status["listeners"]) == ("4.3.1", before["status"]["listeners"])
     assert (world.nodes.kafka.voters, world.nodes.revisions()) == ({0, 1, 2}, pods)
     [budget] = await world.list("PodDisruptionBudget", "policy/v1")
@@ -185,7 +185,7 @@ async def test_feature_levels_stay_while_controllers_of_a_former_pool_run_the_fo
     status = (await world.body(world.cluster))["status"]
     assert (status["upgrade"]["phase"], status["formatVersion"]) == ("Complete", "4.3.1")
     assert {node["pool"] for node in status["nodes"]} == {"first", "brokers"}
-    assert "feature levels are raised after the removal of demo-first-0" in (await ready_condition(world))["message"]
+    assert "raise the feature levels after it has removed demo-first-0" in (await ready_condition(world))["message"]
 
 
 async def test_a_missing_address_holds_up_only_what_needs_it(world: World) -> None:
@@ -258,7 +258,7 @@ async def test_the_first_quorum_is_not_recorded_while_a_controller_has_not_been_
     for _ in range(4):
         await reconcile_cluster(world)
     assert await recorded() == "false"
-    assert "first quorum isn't complete" in (await ready_condition(world))["message"]
+    assert "haven't formed their initial quorum" in (await ready_condition(world))["message"]
     world.nodes.kafka.unheard = set()
     await settle_cluster(world)
     assert await recorded() == "true"
@@ -278,7 +278,7 @@ async def test_a_node_whose_pod_is_never_created_says_where_the_reason_is(world:
     for _ in range(3):  # and nobody plays the kubelet
         world.index.put(await world.body(world.cluster))
         await world.reconcilers["MessagingCluster"].reconcile([world.cluster])
-    assert "the Events of StatefulSet demo-nodes-0 say why" in (await ready_condition(world))["message"]
+    assert "check the Events of StatefulSet demo-nodes-0" in (await ready_condition(world))["message"]
 
 
 async def test_it_is_ready_when_its_brokers_serve_and_not_when_their_pods_are(world: World) -> None:
@@ -288,7 +288,7 @@ async def test_it_is_ready_when_its_brokers_serve_and_not_when_their_pods_are(wo
         await reconcile_cluster(world)
     ready = await ready_condition(world)
     assert ready["status"] == "False"
-    assert "demo-nodes-2: it runs, but has not joined Kafka as a broker yet" in ready["message"]
+    assert "demo-nodes-2: it is running, but has not registered as a broker yet" in ready["message"]
     world.nodes.kafka.fenced = set()
     await settle_cluster(world)
 
@@ -311,7 +311,7 @@ async def test_a_volume_that_is_lost_with_its_machine_is_given_up_only_when_aske
 
     world.nodes.kafka.isr = None
     await reconcile_cluster(world)
-    assert "copies its data from other nodes" in (await ready_condition(world))["message"]
+    assert "its data will be copied from other nodes" in (await ready_condition(world))["message"]
     # Kubernetes' own controller, which isn't here, lets a claim go that no pod uses.
     name = lost["metadata"]["name"]
     await world.as_user.patch("v1", lost["kind"], world.namespace, name, {"metadata": {"finalizers": None}})
@@ -409,7 +409,7 @@ async def test_pods_that_kubernetes_refuses_do_not_keep_the_rest_of_the_cluster_
     for _ in range(4):
         await reconcile_cluster(world)
     told = (await ready_condition(world))["message"]
-    assert "Kubernetes refuses the StatefulSet" in told
+    assert "Kubernetes rejected the StatefulSet" in told
     assert "invalid value for log.retention.ms" in told
     assert world.nodes.kafka.defaults["log.cleaner.threads"].value == "2"
     assert world.nodes.revisions() == pods

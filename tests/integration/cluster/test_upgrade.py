@@ -201,7 +201,7 @@ async def test_a_broker_that_is_added_while_an_upgrade_is_held_back_does_not_run
     assert len(await world.list("StatefulSet", "apps/v1")) == 4
     ready = await ready_condition(world)
     assert (ready["status"], ready["reason"]) == ("False", "UpgradeRolledBack")
-    assert "not created yet: demo-more-101. The spec asks for an upgrade that was rolled back" in ready["message"]
+    assert "hasn't created demo-more-101 yet. The spec contains an upgrade that was rolled back" in ready["message"]
     await apply_cluster(world, nodePools=pools)
     await settle_cluster(world)
     assert len(await world.list("StatefulSet", "apps/v1")) == 5
@@ -213,7 +213,7 @@ async def test_a_canary_that_is_slower_than_the_others_goes_back(world: World) -
     world.probing.found = {0: WELL, 1: SLOW, 2: WELL}
     await apply_cluster(world, config={"queued.max.requests": "400"}, upgrade=WATCHED)
     await reach_phase(world, "RolledBack")
-    assert "through broker 1 took 500 ms (median); the limit is " in " ".join((await upgrade(world))["evidence"])
+    assert "latency on broker 1 was 500 ms; the limit is " in " ".join((await upgrade(world))["evidence"])
     assert world.nodes.ready_ids() == {0, 1, 2}
 
 
@@ -248,7 +248,7 @@ async def test_a_canary_is_judged_by_what_a_prometheus_knows_of_it(world: World,
         await apply_cluster(world, upgrade=policy, config={"queued.max.requests": "400"})
         assert f"Prometheus at {address}: it can't be reached" in await paused()
         with prometheus(tmp_path / "prometheus", port, f"127.0.0.1:{exposed}"):
-            assert "failing orders of demo-nodes-1-0 isn't known: the query returns no series" in await paused()
+            assert '"failing orders of demo-nodes-1-0" has no result: Prometheus returned no series' in await paused()
             orders_fail(_0=1, _1=2, _2=1)
             await reach_phase(world, "Complete")
 
@@ -261,8 +261,8 @@ async def test_a_canary_is_judged_by_what_a_prometheus_knows_of_it(world: World,
         thread.join()
     assert (await upgrade(world))["evidence"] == [
         (
-            "failing orders of demo-nodes-1-0 was beyond its limit 3 times, and only 2 are tolerated: 40, "
-            "above the maximum of 3"
+            'the query "failing orders of demo-nodes-1-0" was outside its limit 3 times, and failureLimit is 2. '
+            "Latest result: 40, above the maximum of 3"
         )
     ]
     assert world.nodes.ready_ids() == {0, 1, 2}
@@ -308,7 +308,7 @@ async def test_a_canary_that_recovers_its_logs_is_waited_for_until_it_makes_no_p
         world.now += timedelta(minutes=9)
     assert ((await upgrade(world))["phase"], world.nodes.revisions()) == ("Progressing", pods)
     await reach_phase(world, "RolledBack")
-    assert "the recovery of its logs makes no progress (1 log left)" in (await upgrade(world))["evidence"][0]
+    assert "its log recovery is making no progress (1 log left)" in (await upgrade(world))["evidence"][0]
 
 
 async def upgrade_two_nodes(world: World, **spec: Any) -> None:
@@ -362,7 +362,7 @@ async def test_a_release_that_is_installed_in_mid_roll_restarts_no_upgraded_node
     assert await count_restarts(world, "Complete") == 1
     assert (await settle_cluster(world))["status"]["version"] == "4.4.0"
     assert await images(world) == {"0": "next", "1": "4.4.0", "2": "4.4.0"}
-    assert "2 nodes run the pod template of another Sluice release" in (await ready_condition(world))["message"]
+    assert "2 nodes run pods from another Sluice release" in (await ready_condition(world))["message"]
 
 
 async def test_another_release_restarts_nothing_by_itself_and_what_is_asked_for_goes_at_once(world: World) -> None:
@@ -375,8 +375,8 @@ async def test_another_release_restarts_nothing_by_itself_and_what_is_asked_for_
     assert world.nodes.revisions() == before
     ready = await ready_condition(world)
     assert ready["status"] == "True"
-    assert "3 nodes run the pod template of another Sluice release" in ready["message"]
-    assert "no maintenance window is coming" in ready["message"]
+    assert "3 nodes run pods from another Sluice release" in ready["message"]
+    assert "no maintenance window is scheduled" in ready["message"]
     assert not any(node["current"] for node in body["status"]["nodes"])
 
     await annotate(world, "roll", "now")

@@ -61,10 +61,10 @@ async def test_volumes_grow_under_running_nodes_if_their_class_allows_it(world: 
         await reconcile_cluster(world)
         ready = await ready_condition(world)
         assert ready["reason"] == "InvalidSpec"
-        assert "data-demo-nodes-1 has 2Gi, but the spec asks for 1Gi" in ready["message"]
+        assert "data-demo-nodes-1 has a size of 2Gi, but the spec requests 1Gi" in ready["message"]
     else:
         assert ready["reason"] == "InvalidSpec"
-        assert "data-demo-nodes-0 can't grow to 2Gi; put storage.size back to 1Gi" in ready["message"]
+        assert "data-demo-nodes-0 can't be expanded to 2Gi. Set storage.size back to 1Gi" in ready["message"]
         await _storage(world, "1Gi", class_name)
         await settle_cluster(world)
     assert world.nodes.revisions() == before, "nobody is restarted"

@@ -35,7 +35,7 @@ def test_an_archive_is_taken(api: Api, changes: dict[str, object]) -> None:
         ({"encryption": {"confirmedCopy": "ab", "vault": VAULT}}, "confirmedCopy is for a root key in a Secret"),
         ({"keep": "6m"}, "m means minutes"),
         ({"lateAfter": "30s"}, "set at least 1m"),
-        ({"verify": {"schedule": "weekly"}}, "five fields as in cron"),
+        ({"verify": {"schedule": "weekly"}}, "cron expression with five fields"),
     ],
 )
 def test_a_mistake_is_refused(api: Api, changes: dict[str, object], sentence: str) -> None:

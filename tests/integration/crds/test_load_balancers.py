@@ -14,8 +14,8 @@ OUTSIDE: dict[str, Any] = {"name": "outside", "port": 9095, "type": "LoadBalance
 @pytest.mark.parametrize(
     ("listener", "sentence"),
     [
-        ({**OUTSIDE, "type": "ClusterIP", "loadBalancerClass": "a"}, "need type LoadBalancer"),
-        ({**OUTSIDE, "type": "ClusterIP", "externalTrafficPolicy": "Local"}, "need type LoadBalancer"),
+        ({**OUTSIDE, "type": "ClusterIP", "loadBalancerClass": "a"}, "require type LoadBalancer"),
+        ({**OUTSIDE, "type": "ClusterIP", "externalTrafficPolicy": "Local"}, "require type LoadBalancer"),
         ({**OUTSIDE, "loadBalancerSourceRanges": ["192.0.2.1"]}, "a network such as 192.0.2.0/24"),
     ],
 )

@@ -22,33 +22,33 @@ def test_a_cluster_without_any_of_it_is_stored_without_any_of_it(api: Api) -> No
 
 REFUSED: list[tuple[str, Any, str]] = [
     ("env.0.name", "KAFKA_HEAP_OPTS", "Set the heap in jvm.heap"),
-    ("env.0.name", "NODE_ID", "leave them out of env"),
+    ("env.0.name", "NODE_ID", "remove them from env"),
     ("env.1.name", "TZ", "Duplicate value"),
     (
         "volumes.0.name",
         "data",
-        "the volume names config, data, identity, tls, tmp, and names that begin with sluice-, are reserved",
+        "the volume names config, data, identity, tls, tmp, and names that start with sluice-, are reserved",
     ),
-    ("volumes.0.name", "sluice-agent", "names that begin with sluice-, are reserved"),
+    ("volumes.0.name", "sluice-agent", "names that start with sluice-, are reserved"),
     ("volumes.0.hostPath", {"path": "/"}, "unknown field"),
     ("volumes.0.secret", {"secretName": "two"}, "a volume needs exactly one source"),
     ("volumes.0.configMap", None, "a volume needs exactly one source"),
     ("volumeMounts.0.mountPath", "/etc/kafka/config/more", "mountPath can't be one of these"),
     ("volumeMounts.0.mountPath", "/var/lib/kafka/", "mountPath can't be one of these"),
-    ("volumeMounts.0.mountPath", "/etc", "nor above or below one"),
-    ("volumeMounts.0.mountPath", "/", "nor above or below one"),
-    ("volumeMounts.0.mountPath", "/mnt/../etc/kafka", "can't have //, /./ or /../ in it"),
-    ("volumeMounts.0.name", "tls", "hold Kafka's data and keys"),
-    ("volumeMounts.0.name", "compny-ca", "volumeMounts names a volume that isn't in volumes"),
-    ("sidecars.0.volumeMounts.0.name", "tls", "hold Kafka's data and keys"),
-    ("sidecars.0.volumeMounts.0.name", "elsewhere", "a container of sidecars mounts a volume that isn't in volumes"),
-    ("initContainers.0.volumeMounts.0.name", "elsewhere", "a container of initContainers mounts a volume"),
-    ("sidecars.0.name", "kafka", "the container name kafka, and names that begin with sluice-, are reserved"),
+    ("volumeMounts.0.mountPath", "/etc", "a directory above or below them"),
+    ("volumeMounts.0.mountPath", "/", "a directory above or below them"),
+    ("volumeMounts.0.mountPath", "/mnt/../etc/kafka", "can't contain //, /./ or /../"),
+    ("volumeMounts.0.name", "tls", "contain Kafka's data and private keys"),
+    ("volumeMounts.0.name", "compny-ca", "volumeMounts refers to a volume that isn't listed in volumes"),
+    ("sidecars.0.volumeMounts.0.name", "tls", "contain Kafka's data and private keys"),
+    ("sidecars.0.volumeMounts.0.name", "elsewhere", "a container in sidecars mounts a volume that isn't listed"),
+    ("initContainers.0.volumeMounts.0.name", "elsewhere", "a container in initContainers mounts a volume"),
+    ("sidecars.0.name", "kafka", "the container name kafka, and names that start with sluice-, are reserved"),
     ("sidecars.0.name", "agent", "has the same name as one in initContainers"),
     ("sidecars.0.comand", ["a"], "unknown field"),
     ("sidecars.0.ports.0.containerPort", 9404, "Kafka uses 9090, 9091, 9404"),
     ("sidecars.0.ports.0.containerPort", 9093, "uses the port of a listener"),
-    ("sidecars.0.ports.0.name", "client-tls", "Services find Kafka by the port names"),
+    ("sidecars.0.ports.0.name", "client-tls", "Kafka's Services refer to them"),
     ("securityContext.runAsUser", 0, "should be greater than or equal to 1"),
     ("securityContext.runAsNonRoot", False, "Sluice runs nothing as root"),
     ("containerSecurityContext.runAsUser", 1, "set them in template.securityContext"),
@@ -75,7 +75,7 @@ def test_the_user_that_owns_the_data_stays_and_moves_freely_between_templates(ap
     theirs = {"securityContext": {"runAsUser": 1000650000}}
     cluster = api.create("MessagingCluster", "owned", {**GOOD["MessagingCluster"], "template": theirs}, dry_run=False)
     for taken in (None, {"labels": {"a": "b"}}, {"securityContext": {"runAsUser": 7}}):
-        with pytest.raises(RefusedError, match="belong to the user that the pool began with"):
+        with pytest.raises(RefusedError, match="belong to the user that the pool was created with"):
             api.update(cluster, changed(cluster["spec"], "template", taken))
     moved = changed(changed(cluster["spec"], "template", None), "nodePools.0.template", theirs)
     assert api.update(cluster, moved)["spec"]["nodePools"][0]["template"] == theirs
@@ -86,7 +86,7 @@ def test_the_user_of_a_cluster_from_before_stays_too(api: Api) -> None:
     cluster = api.create("MessagingCluster", "earlier", GOOD["MessagingCluster"], dry_run=False)
     same = {"securityContext": {"runAsUser": 1001, "runAsNonRoot": True}}
     api.update(cluster, {**cluster["spec"], "template": same})
-    with pytest.raises(RefusedError, match="belong to the user that the pool began with"):
+    with pytest.raises(RefusedError, match="belong to the user that the pool was created with"):
         api.update(cluster, {**cluster["spec"], "template": {"securityContext": {"runAsUser": 1002}}})
     api.delete(cluster)
 
@@ -94,7 +94,7 @@ def test_the_user_of_a_cluster_from_before_stays_too(api: Api) -> None:
 @pytest.mark.parametrize(
     ("template", "words"),
     [
-        ({"env": [{"name": "PYTHONPATH", "value": "/"}]}, "decide what the worker runs"),
+        ({"env": [{"name": "PYTHONPATH", "value": "/"}]}, "control which code the worker runs"),
         ({"sidecars": [{"name": "a", "image": "b"}]}, "unknown field"),
     ],
 )

@@ -456,7 +456,7 @@ async def test_admission_records_who_asks(here: World, kubeconfig: Path, tmp_pat
             {"external": {"bootstrapServers": ["a:1"]}, "keys": {"caOverlap": "1d"}},
             "set only keys.users",
         ),
-        ("User", {"restartOnRotation": ["deploy/billing"]}, "write Deployment/NAME"),
+        ("User", {"restartOnRotation": ["deploy/billing"]}, "use the form Deployment/NAME"),
         ("User", {"passwordSecretRef": {"name": "vault", "key": "pw"}}, "needs authentication: SCRAM-SHA-512"),
         ("User", {"secretMountPath": "etc/kafka"}, "absolute path"),
         ("MessagingCluster", {"nodePools": [POOL], "keys": {"users": {"inMaintenanceWindows": True}}}, "for ever"),

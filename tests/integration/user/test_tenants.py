@@ -191,7 +191,7 @@ async def test_no_volume_is_created_with_a_class_that_is_not_known_to_encrypt(
     await apply_cluster(world, nodePools=[pool(None), pool(plain, "more", 1)])
     await reconcile_cluster(world)
     ready = await ready_condition(world)
-    assert (ready["reason"], "not created yet: demo-more-" in ready["message"]) == ("NotEncrypted", True)
+    assert (ready["reason"], "Sluice hasn't created demo-more-" in ready["message"]) == ("NotEncrypted", True)
     assert [claim["spec"]["storageClassName"] for claim in await world.list("PersistentVolumeClaim")] == [safe] * 3
     assert world.nodes.revisions() == before
     await world.as_user.patch(*CLASSES, plain, {"metadata": {"annotations": {VOUCH_ANNOTATION: "true"}}})

@@ -29,7 +29,7 @@ def cluster(phase: str | None, features: list[dict[str, Any]] | None = None, *, 
     ("act", "phase", "features", "why"),
     [
         (UpgradeAct.FINALIZE, None, None, "no feature levels left"),
-        (UpgradeAct.FINALIZE, "Progressing", FEATURES, "is under way"),
+        (UpgradeAct.FINALIZE, "Progressing", FEATURES, "is in progress"),
         (UpgradeAct.FINALIZE, "Complete", None, "no feature levels left"),
         (UpgradeAct.RETRY, None, None, "has not been upgraded"),
         (UpgradeAct.RETRY, "Complete", FEATURES, "isn't rolled back"),
@@ -49,8 +49,8 @@ def test_what_cannot_be_taken_back_is_named() -> None:
         "whatever was upgraded last"
     )
     assert describe_upgrade_request(UpgradeAct.FINALIZE, complete) == (
-        "asked to raise metadata.version 29 → 33, share.version 1 → 2; metadata.version can't be lowered "
-        "again, and you can't go back to an older Kafka"
+        "requested higher feature levels: metadata.version 29 → 33, share.version 1 → 2. metadata.version can't be "
+        "lowered again, so you can't return to an older Kafka version afterwards"
     )
     assert explain_needless_upgrade_act(UpgradeAct.RETRY, cluster("RolledBack")) is None
     assert explain_needless_upgrade_act(UpgradeAct.ROLL, cluster(None, current=False)) is None

@@ -160,8 +160,12 @@ def test_an_unknown_version_is_refused_even_where_the_crd_is_an_older_one() -> N
 @pytest.mark.parametrize(
     ("config", "brokers", "why"),
     [
-        ({"offsets.topic.replication.factor": "3"}, 1, "replication.factor 3 is more than the 1 broker of"),
-        ({"default.replication.factor": "5"}, 3, "replication.factor 5 is more than the 3 brokers"),
+        (
+            {"offsets.topic.replication.factor": "3"},
+            1,
+            "replication.factor to 3, but spec.nodePools defines only 1 broker:",
+        ),
+        ({"default.replication.factor": "5"}, 3, "replication.factor to 5, but spec.nodePools defines only 3 brokers"),
         ({"min.insync.replicas": "4"}, 3, "min.insync.replicas 4 is above default.replication.factor 3"),
         ({"transaction.state.log.min.isr": "3"}, 2, "min.isr 3 is above transaction.state.log.replication.factor"),
         ({"share.coordinator.state.topic.min.isr": "two"}, 3, "must be a whole number, at least 1"),

@@ -61,7 +61,7 @@ def test_the_first_of_several_windows_counts_and_without_any_only_a_word_does() 
     assert maintenance_permission([SATURDAYS, daily], None, None, now).opens == at("2026-11-26T04:30:00")
     nothing = maintenance_permission([], None, None, now)
     assert (nothing.granted, nothing.opens) == (False, None)
-    assert "no maintenance window is coming" in nothing.describe_next_chance()
+    assert "no maintenance window is scheduled" in nothing.describe_next_chance()
 
 
 def test_a_word_counts_once() -> None:

@@ -184,7 +184,7 @@ def test_a_class_in_minutes_or_with_a_floor_in_years_gets_a_warning_once() -> No
 @pytest.mark.parametrize(
     ("body", "advice"),
     [
-        (make_body("User", authentication="TLS", listener="outsde"), "Its listeners with TLS: outside"),
+        (make_body("User", authentication="TLS", listener="outsde"), "The cluster's listeners with TLS: outside"),
         (make_body("User", authentication="SCRAM-SHA-512", listener="outside"), "with SCRAM-SHA-512: none"),
         (make_body("ConsumerGroup", topics=["a"], deadLetters={"topic": "a"}), "is also in spec.topics"),
         (make_user("10.0.0.0/8"), "in a Kafka before 4.4"),

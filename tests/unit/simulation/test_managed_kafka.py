@@ -54,8 +54,8 @@ def test_the_doctor_promises_no_change_to_a_user_that_may_only_look():
         simulation.wait(2)
         verdicts = ask_doctor(simulation)
         assert [name for name, one in verdicts.items() if one["works"] == "Yes"] == ["Lag", "Import"]
-        assert "the right AlterConfigs on the cluster" in verdicts["Quotas"]["message"]
-        assert "the right Create" in verdicts["Topics"]["message"]
+        assert "the AlterConfigs permission on the cluster" in verdicts["Quotas"]["message"]
+        assert "the Create permission" in verdicts["Topics"]["message"]
 
 
 def test_only_a_topic_with_config_waits_for_the_request_that_changes_it():

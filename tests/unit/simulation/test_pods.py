@@ -36,7 +36,9 @@ def test_a_nodes_refused_pod_is_told_in_kubernetes_words():
     with story("keys", 1) as simulation:
         simulation.cluster.nodes.obstacle = QUOTA
         simulation.cluster.delete_pod(node=0, then=60)
-        assert f"Kubernetes refuses its pod: pods is forbidden: {QUOTA}" in simulation.get_condition(CLUSTER)["message"]
+        assert (
+            f"Kubernetes rejected its pod: pods is forbidden: {QUOTA}" in simulation.get_condition(CLUSTER)["message"]
+        )
         simulation.cluster.nodes.obstacle = None
         simulation.cluster.nodes.play()
 

@@ -51,7 +51,10 @@ def test_with_an_opaque_token_the_cluster_asks_for_sluices_name_and_then_refuses
         login = {"type": "OAUTHBEARER", "secretName": "token"}
         simulation.edit(CLUSTER, {"external": {"tls": {}, "authentication": login}})
         simulation.wait(2)
-        assert "add the name to Secret token, under the key username" in simulation.get_condition(CLUSTER)["message"]
+        assert (
+            "add the principal's name to Secret token, under the key username"
+            in simulation.get_condition(CLUSTER)["message"]
+        )
         put_secret(token="opaque", username="User:robot\n")
         simulation.wait(130)
         assert "username" not in simulation.get_condition(CLUSTER)["message"]

@@ -76,7 +76,7 @@ def find_encrypted_pools(body: Body) -> dict[str, NodePool]:
 
 def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claims: Iterable[Body]) -> EncryptionVerdict:
     """Check that a pool's StorageClass and volumes encrypt. ``classes``: None if Sluice may not list them."""
-    subject = f"node pool {pool.name} sets storage.encryption: Required"
+    subject = f"node pool {pool.name} has storage.encryption: Required"
     if classes is None:
         return EncryptionVerdict(
             None,

@@ -116,7 +116,7 @@ async def test_users_are_looked_at_when_another_authority_signs_and_not_before(
         assert woken == [Key("User", "ns", "alice")]
     [told] = await world.flush_events()
     assert told["reason"] == "AuthorityReplaced"
-    assert "the last on 2027-11-24" in told["note"]
+    assert "at the latest on 2027-11-24" in told["note"]
 
 
 async def test_an_authority_whose_secret_somebody_deletes_comes_back(world: World, nodes: FixedKeyNodes) -> None:

@@ -18,7 +18,7 @@ from tests.unit.plan.cluster.test_controllers import quorum
 
 
 @pytest.mark.parametrize(
-    ("created", "why"), [(False, "the new controllers of the spec are created first"), (True, None)]
+    ("created", "why"), [(False, "waiting for the new controllers to be created first"), (True, None)]
 )
 async def test_a_former_controller_goes_only_when_the_new_one_of_the_spec_exists(
     world: World, created: bool, why: str | None

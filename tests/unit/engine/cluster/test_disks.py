@@ -133,7 +133,7 @@ async def test_free_bytes_are_metrics_and_the_status_changes_only_when_a_disk_is
     await measure(world, disks)
     (event,) = await world.flush_events()
     assert event["reason"] == "DiskFilling"
-    assert "the disk of broker 1 may run out of room (91Gi of 100Gi used)" in event["note"]
+    assert "the disk of broker 1 may run out of space (91Gi of 100Gi used)" in event["note"]
 
 
 async def test_what_was_said_of_a_broker_that_does_not_answer_stays(world: World, disks: DiskMonitor) -> None:

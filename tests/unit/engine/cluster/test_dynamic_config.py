@@ -63,7 +63,7 @@ async def test_a_shorter_default_that_kafka_refuses_is_not_in_the_audit_log(worl
     shorter = {"log.retention.hours": "24"}
     config = {**shorter, "log.cleanup.policy": "delete,forget"}
     (problem,) = (await apply_config(world, config, allowShorterRetention=config)).problems
-    assert problem.message.startswith("Kafka refuses spec.config")
+    assert problem.message.startswith("Kafka rejected spec.config")
     assert (world.kafka.default_config.get("log.retention.ms"), world.read_audit(), world.events) == (None, [], [])
 
 
@@ -87,7 +87,7 @@ async def test_topics_are_asked_for_only_when_what_they_keep_is_to_change(world:
 
 async def test_a_value_that_kafka_refuses_is_told_and_holds_up_no_other(world: World) -> None:
     (problem,) = (await apply_config(world, {"log.retention.hours": "a day", "message.max.bytes": "2000000"})).problems
-    assert "Kafka refuses spec.config" in problem.message
+    assert "Kafka rejected spec.config" in problem.message
     assert world.kafka.default_config == {**OURS, "message.max.bytes": "2000000"}
 
 
@@ -137,7 +137,7 @@ async def test_a_broker_that_cannot_be_repaired_is_reported_and_is_to_get_no_rep
     result = await apply_config(world, TUNED)
     assert result.unverified == {2}
     assert result.problems[-1].reason == "SettingsNotInEffect"
-    assert result.problems[-1].message.startswith("broker 2 is not using the settings of spec.config")
+    assert result.problems[-1].message.startswith("broker 2 is not using the settings in spec.config")
 
 
 @pytest.mark.parametrize("seed", range(12))

@@ -107,7 +107,7 @@ async def test_a_further_ca_of_clients_is_trusted_and_named(world):
     put(cluster, "demo-clients-ca", by_hand(authority("Kafka", ROOT), other.pem))
     await cluster.settle()
     assert other.pem in truststores(cluster)
-    assert "brokers also accept certificates of CA CN=Partners" in cluster.view.notes()[0]
+    assert "brokers also accept client certificates signed by CA CN=Partners" in cluster.view.notes()[0]
 
 
 @pytest.mark.parametrize("subject", CAS)
@@ -142,7 +142,7 @@ async def test_a_ca_that_signs_already_gets_a_warning(world):
     edit_secret(world, "demo-cluster-ca", ca_crt=issued.pem)
     await cluster.settle()
     assert cluster.view.problems == []
-    assert "demo-cluster-ca signs, but the chain is incomplete" in cluster.view.notes()[0]
+    assert "demo-cluster-ca is in use, but the chain is incomplete" in cluster.view.notes()[0]
 
 
 async def rotate(cluster, subject, request="1"):
@@ -164,7 +164,9 @@ async def test_a_replaced_ca_that_comes_back_is_refused_until_there_is_a_new_one
     world.kubernetes.put(world.kubernetes.get(*key) | {part: backup[part] for part in parts})
     for _ in range(2):
         await cluster.settle()
-        assert f"Secret {key.name} has a CA again that Sluice has replaced" in cluster.view.problems[0].message
+        assert (
+            f"Secret {key.name} contains an old CA that Sluice has already replaced" in cluster.view.problems[0].message
+        )
         assert truststores(cluster) == before
     if subject is Subject.QUORUM_CA:
         world.kubernetes.delete(*key)
@@ -182,7 +184,7 @@ async def test_a_rotation_that_is_undone_during_the_overlap_is_reported(world, p
     world.kubernetes.put(world.kubernetes.get(*key) | {part: backup[part] for part in parts})
     for _ in range(2):
         await cluster.settle()
-        assert "has a CA again that Sluice has replaced" in cluster.view.problems[0].message
+        assert "contains an old CA that Sluice has already replaced" in cluster.view.problems[0].message
 
 
 async def test_brokers_with_a_ca_that_restored_secrets_lack_are_named_until_they_have_restarted(world):
@@ -199,7 +201,7 @@ async def test_brokers_with_a_ca_that_restored_secrets_lack_are_named_until_they
 
     assert await problems(unreachable=True) == []
     world.kubernetes.restore(backup)
-    assert "delete pods demo-n-0-0, demo-n-1-0 together" in (await problems(unreachable=True))[0]
+    assert "delete pods demo-n-0-0, demo-n-1-0 at the same time" in (await problems(unreachable=True))[0]
     cluster.loaded[0] = read_secret(world, "demo-n-0-listeners")
     assert (await problems(unreachable=False))[0].startswith("broker demo-n-1 presents a certificate")
     cluster.loaded[1] = read_secret(world, "demo-n-1-listeners")
@@ -231,7 +233,7 @@ async def test_a_user_whose_secret_nobody_updates_is_named_during_the_overlap_an
     await rotate(cluster, Subject.CA)
     for _ in range(2):
         await cluster.reconcile()
-        assert "Secret shop/billing-kafka lacks the new CA" in cluster.view.notes()[0]
+        assert "Secret shop/billing-kafka is missing the new CA" in cluster.view.notes()[0]
     assert cluster.status.ca.signs_at == world.now + HOUR
     world.now += HOUR
     await cluster.settle()

@@ -67,7 +67,7 @@ async def test_a_broker_recovers_for_as_long_as_the_numbers_change_and_then_hang
     assert (await broker.look(FetchError("no answer within 3 s"), minutes=9)).recovering
     state = await broker.look(LogRecovery(15, 2), minutes=2)
     assert not state.recovering
-    assert state.trouble == "it is starting; the recovery of its logs makes no progress (15 logs left)"
+    assert state.trouble == "it is starting; its log recovery is making no progress (15 logs left)"
     assert set(broker.asked) == {f"{NODES[0].host}:9404"}
 
 
@@ -84,7 +84,7 @@ async def test_the_end_of_a_recovery_is_progress_once_and_the_next_pod_begins_wi
 
 async def test_metrics_that_cannot_be_read_are_named():
     state = await StartingBroker().look(FetchError("no answer within 3 s"))
-    assert state.trouble.endswith("would show a recovery of logs, can't be read: no answer within 3 s")
+    assert state.trouble.endswith("to check whether it is recovering its logs: no answer within 3 s")
 
 
 async def test_a_new_operator_lets_no_broker_be_evicted_before_it_can_tell_whether_it_recovers():

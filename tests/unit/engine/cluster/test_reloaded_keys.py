@@ -150,7 +150,7 @@ async def test_a_ca_of_your_own_is_never_overwritten(world: World) -> None:
     await nodes.settle()
     await nodes.settle()
     assert read_secret(world, CAS[0])["ca.key"] == own.key_pem
-    assert "is your own" in (nodes.status.ca.refused or "")
+    assert "you provided" in (nodes.status.ca.refused or "")
     assert "remove spec.keys.caLifetime" in nodes.view.problems[0].message
 
 
@@ -167,7 +167,7 @@ async def test_a_quorum_ca_of_your_own_is_overwritten_neither_on_request_nor_whe
         4,
         None,
     )
-    assert "is your own" in describe_ignored_requests(nodes.annotations, nodes.status)[0]
+    assert "you provided" in describe_ignored_requests(nodes.annotations, nodes.status)[0]
     assert "remove spec.keys.quorumCaLifetime" in nodes.view.problems[0].message
 
 
@@ -181,7 +181,7 @@ async def test_a_ca_from_a_source_is_not_replaced_though_sluice_once_created_it(
     nodes.annotations = {Subject.CA.annotation: "1"}
     await nodes.settle()
     assert nodes.view.unaudited[Subject.CA] == []
-    assert "in Secret vault is your own" in (nodes.status.ca.refused or "")
+    assert "you provided the listeners' CA in Secret vault" in (nodes.status.ca.refused or "")
     (note,) = describe_ignored_requests(nodes.annotations, nodes.status)
     assert note.endswith("remove the cluster's annotation sluice.dev/rotate-ca")
     assert not nodes.view.problems, "the cluster stays ready"

@@ -82,7 +82,7 @@ async def test_a_majority_in_one_place_is_reported_if_there_is_another(world, ma
     assert list(found) == ([reason] if reason else [])
     if reason:
         assert (found[reason].type, found[reason].status) == ("QuorumSpread", "False")
-        assert "voters (demo-n-0, demo-n-1" in found[reason].message
+        assert "voting controllers (demo-n-0, demo-n-1" in found[reason].message
         assert ask_doctor(world)[reason] == "warning"
 
 
@@ -129,7 +129,7 @@ async def test_partitions_on_too_few_racks_are_counted_until_they_are_spread(wor
     add_topic(world, "single", (0,))
     found = await check(world, pools, ["a1", "b1", "c1", "a2"], monitor)
     message = found["TooFewRacks"].message
-    assert message.startswith("2 partitions are in fewer zones or racks than possible (topic orders)")
+    assert message.startswith("2 partitions are spread over fewer zones or racks than possible (topic orders)")
     assert message.endswith("To move their replicas, run kubectl sluice rebalance demo -n ns")
     assert (read_gauge(world), ask_doctor(world)["TooFewRacks"]) == (2, "warning")
 

@@ -104,7 +104,11 @@ async def test_replicas_return_only_when_the_last_stray_folder_is_gone(world):
         assert (read_bytes(world), has_replicas_back(world)) == (left, False)
     strays = await reconcile(world, returns=True)
     assert (read_bytes(world), has_replicas_back(world), strays.entries) == (0, True, [])
-    assert world.events[0][2] == "Sluice deleted 1 stray folder of topic orders on broker 2, with 1Ki"
+    assert (
+        world.events[0][2]
+        == "Sluice deleted 1 stray folder of topic orders on broker 2, which freed 1Ki. Stray folders contain leftover "
+        "data of replicas that were moved or deleted"
+    )
 
 
 async def test_held_folders_are_reported_once_and_replicas_return_beside_them(world):

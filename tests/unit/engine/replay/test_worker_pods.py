@@ -131,8 +131,8 @@ async def test_a_refusal_that_is_over_isnt_blamed_while_kubernetes_backs_off(wor
             },
             "can't start container mesh: ErrImagePull: 401",
         ),
-        ({"initContainerStatuses": [PROXY]}, "waits for its init container proxy"),
-        ({}, "hasn't started yet: its Events say what it waits for"),
+        ({"initContainerStatuses": [PROXY]}, "is waiting for its init container proxy"),
+        ({}, "hasn't started yet: check its Events for the reason"),
     ],
 )
 async def test_a_pod_that_doesnt_start_for_a_minute_is_named(world, status, words):
@@ -225,10 +225,10 @@ async def test_resources_come_from_the_spec_then_from_the_chart_and_a_change_rep
 @pytest.mark.parametrize(
     ("resources", "words"),
     [
-        ({"limits": {"memory": "256Mi"}}, "set at least 320Mi"),
-        ({"limits": {"memory": "512m"}}, "set at least 320Mi"),
-        ({"limits": {"memory": "1GB"}}, "limits.memory is 1GB, which is no quantity"),
-        ({"requests": {"cpus": 1}}, "requests.cpus is no resource"),
+        ({"limits": {"memory": "256Mi"}}, "Set at least 320Mi"),
+        ({"limits": {"memory": "512m"}}, "Set at least 320Mi"),
+        ({"limits": {"memory": "1GB"}}, "limits.memory is 1GB, which isn't a valid Kubernetes quantity"),
+        ({"requests": {"cpus": 1}}, "requests.cpus isn't a Kubernetes resource"),
         ({"requests": {"cpu": 2}, "limits": {"cpu": "1500m"}}, "requests.cpu is above limits.cpu"),
     ],
 )

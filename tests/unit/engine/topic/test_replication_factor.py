@@ -185,7 +185,7 @@ async def test_a_topic_without_room_for_more_replicas_says_who_lacks_how_much_an
     result = (await world.reconcile(large, small))[large]
     assert isinstance(result, KafkaRefusedError)
     assert result.reason is Reason.REASSIGNMENT_BLOCKED
-    assert "broker 1 lacks" in result.message
+    assert "broker 1 needs" in result.message
     assert {place.topic for place in find_moves(world)} == {"small"}
     half_full(world, {"large": 300})
     await world.reconcile(large)

@@ -37,7 +37,7 @@ def test_a_rewritten_image_isnt_blamed_for_a_restart():
     image = DESIRED["spec"]["template"]["spec"]["containers"][0]["image"]
     rewritten = change_container(image=f"mirror.example/{image}")
     labelled = stateful_set(COMBINED, PodTemplate(labels={"a": "b"}))
-    assert why_stale(rewritten["spec"]["template"], labelled) == "its pod template has changed"
+    assert why_stale(rewritten["spec"]["template"], labelled) == "the pod template has changed"
 
 
 @pytest.mark.parametrize(("limit", "warned"), [("512Mi", True), ("1Gi", False)])
@@ -46,7 +46,7 @@ def test_a_limit_from_elsewhere_that_the_heap_doesnt_fit_is_told(limit, warned):
     limited = change_container(env=heap, resources={"limits": {"memory": limit}})
     pod = {**limited["spec"]["template"], "metadata": {**limited["metadata"], "name": "demo-0"}}
     told = warn_of_small_limits([pod], [change_container(resources={})])
-    assert ["limit of 512Mi for demo-0, with a heap of 512m" in one for one in told] == [True] * warned
+    assert ["limit of 512Mi for demo-0, which is too low for a heap of 512m" in one for one in told] == [True] * warned
     assert warn_of_small_limits([pod], [limited]) == [], "a limit of the spec has its own warning"
 
 

@@ -31,7 +31,7 @@ def test_a_certificate_that_lacks_a_name_is_refused() -> None:
         choice = choose_certificate(chain(leaf(ROOT, ["a"])), held, ["a", "b"], NOW)
         assert choice.taken is None
         assert choice.defect == CertificateDefect(
-            "the certificate isn't valid for b. Get one with these names as subjectAltName"
+            "the certificate isn't valid for b. Use a certificate whose subjectAltName includes these names"
         )
 
 
@@ -60,13 +60,13 @@ def test_another_root_waits_for_the_cluster_then_for_users_then_for_clients() ->
         found = find_certificate_wait(new, HELD, clients, after, NOW)
         return found.why if found else ""
 
-    assert "is adding the root CN=New" in wait(ListenerClients(exists=False, published=False))
+    assert "is adding the root CA CN=New" in wait(ListenerClients(exists=False, published=False))
     assert "to Secret shop/cart" in wait(ListenerClients(True, True, lacking=("shop/cart",)), timedelta())
-    assert f"from {format_time(NOW + DAY)} on" in wait(ListenerClients(True, True, since=NOW))
+    assert f"at {format_time(NOW + DAY)}." in wait(ListenerClients(True, True, since=NOW))
     assert (
         find_certificate_wait(new, HELD, ListenerClients(True, True, since=NOW), DAY, NOW) or CertificateWait("")
     ).planned == NOW + DAY
-    assert f"from {format_time(NOW + 90 * DAY - timedelta(hours=6))} on" in wait(
+    assert f"at {format_time(NOW + 90 * DAY - timedelta(hours=6))}." in wait(
         ListenerClients(True, True, since=NOW), 999 * DAY
     )
     assert not wait(ListenerClients(True, True, since=NOW - DAY))
@@ -106,7 +106,7 @@ def test_the_words_of_cert_manager_are_passed_on() -> None:
 
     assert not said(certificate(READY))
     assert "hasn't issued Certificate c yet" in said(certificate(READY | {"observedGeneration": 1}), owner="other")
-    assert "waits for Issuer vault (issuer not found)" in said(certificate(READY, ISSUING))
+    assert "is waiting for Issuer vault (issuer not found)" in said(certificate(READY, ISSUING))
     assert "failed to issue Certificate c (denied by policy)" in said(certificate(READY, FAILED))
 
 

@@ -42,8 +42,8 @@ def named(*ids: int) -> dict[int, str]:
     return {one: f"node-{one}" for one in ids}
 
 
-LATE = "node-2 votes among the controllers as soon as it is caught up"
-BEHIND = "voters are added to or removed from the quorum only while a majority of the controllers is caught up"
+LATE = "node-2 will be added to the quorum's voters as soon as it has caught up"
+BEHIND = "Sluice is waiting for a majority of the controllers to catch up before it adds or removes voters"
 
 
 @pytest.mark.parametrize(
@@ -99,7 +99,7 @@ def test_the_next_change_of_the_voters(
         pytest.param(0, quorum("5 6 7", leader=5), None, id="it has no vote any more"),
         pytest.param(0, quorum("0 1 2 5 6 7"), None, id="the others are enough"),
         pytest.param(
-            0, quorum("0 5 6", "7"), "node-7 gets a vote among the controllers first", id="one is still to come"
+            0, quorum("0 5 6", "7"), "waiting for node-7 to join the quorum's voters first", id="one is still to come"
         ),
         pytest.param(
             0,
@@ -164,12 +164,12 @@ def departure(told: Mapping[int, bool], seen: QuorumDescription | None, **said: 
     ("found", "why"),
     [
         pytest.param(departure({0: False}, quorum("0 5 6 7")), None, id="nothing is against it"),
+        pytest.param(departure({0: False}, None), "formed their initial quorum", id="the first voters aren't complete"),
+        pytest.param(departure({0: False}, quorum("0 5 6", "7")), "waiting for node-7", id="the others don't all vote"),
         pytest.param(
-            departure({0: False}, None), "the first quorum is complete", id="the first voters aren't complete"
-        ),
-        pytest.param(departure({0: False}, quorum("0 5 6", "7")), "node-7 gets", id="the others don't all vote"),
-        pytest.param(
-            departure({0: False}, quorum("0 5 6 7"), settled=False), "have to know", id="others would lose it"
+            departure({0: False}, quorum("0 5 6 7"), settled=False),
+            "the new list of controllers",
+            id="others would lose it",
         ),
         pytest.param(departure({0: False}, quorum("0 5 6 7"), draining=True), "replicas", id="and so would brokers"),
         pytest.param(departure({0: False}, quorum("0 5 6 7"), forgets=False), "upgrade Kafka", id="Kafka 4.3"),

@@ -93,6 +93,6 @@ def test_the_forecast_of_a_burst_is_withdrawn_when_the_growth_has_stopped() -> N
 
 def test_a_warning_says_what_comes_and_what_to_do() -> None:
     told = warn_of_full_disk(assess_disk(1, watched(360, lambda ago: 50 - ago), None))
-    assert "the disk of broker 1 may run out of room (50Gi of 100Gi used)" in told
-    assert "it will be full at 2026-12-19T14:0" in told
-    assert "raise storage.size of its pool" in told
+    assert "the disk of broker 1 may run out of space (50Gi of 100Gi used)" in told
+    assert "the disk will be full at 2026-12-19T14:0" in told
+    assert "Raise storage.size in the broker's pool" in told

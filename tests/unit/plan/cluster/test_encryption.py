@@ -86,7 +86,7 @@ def test_the_default_class_is_the_one_that_kubernetes_would_take() -> None:
 
 
 def test_what_cannot_be_seen_is_not_known() -> None:
-    assert "StorageClass c doesn't exist. No StorageClass here" in verdict("c", []).sentences[0]
+    assert "StorageClass c doesn't exist. None of the existing StorageClasses" in verdict("c", []).sentences[0]
     assert verdict("c", None).storage_class is None
 
 

@@ -48,7 +48,7 @@ def test_a_listener_that_not_every_broker_has_is_the_last_choice() -> None:
 def test_a_listener_that_does_not_fit_is_explained() -> None:
     seen = cluster(INSIDE, SCRAM)
     assert listener_problem(seen, "tls", TLS) is None
-    assert "uses authentication SCRAM-SHA-512, but this User has TLS" in str(listener_problem(seen, "scram", TLS))
+    assert "uses authentication SCRAM-SHA-512, but this User uses TLS" in str(listener_problem(seen, "scram", TLS))
     assert "add it to its spec.listeners" in str(listener_problem(seen, "typo", TLS))
 
 

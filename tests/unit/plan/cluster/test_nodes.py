@@ -150,7 +150,7 @@ def test_while_an_upgrade_is_held_back_no_node_is_made_that_would_run_what_has_f
     )
     assert [node.id for node in kept.nodes] == [0, 1]
     assert problem is not None
-    assert problem.message.startswith("not created yet: demo-n-2. ")
+    assert problem.message.startswith("Sluice hasn't created demo-n-2 yet. ")
     assert without_new_nodes(kept, existing, ROLLED_BACK_UPGRADE) == (kept, None)
 
 
@@ -170,7 +170,7 @@ def test_volumes_of_which_nothing_is_known_stay() -> None:
 def test_names_that_kubernetes_would_refuse_are_told_before_anything_is_made() -> None:
     problem = long_names_problem("a" * 60, [Node("a" * 60, "here", POOL, 0)])
     assert problem is not None
-    assert "at most 52 are possible" in problem.message
+    assert "the limit is 52" in problem.message
     assert long_names_problem("demo", NODES) is None
 
 

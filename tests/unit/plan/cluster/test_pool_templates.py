@@ -17,7 +17,7 @@ def test_fields_that_a_pool_doesnt_get_are_named() -> None:
     common = {"labels": {"team": "data"}, "env": [{"name": "TZ", "value": "UTC"}], "nodeSelector": {"disk": "ssd"}}
     own = {"nodeSelector": {"disk": "nvme"}}
     (told,) = warn_of_unapplied_fields(cluster(common, brokers=own, controllers=None))
-    assert "pool brokers don't get env, labels of spec.template" in told
+    assert "pool brokers don't inherit env, labels from spec.template" in told
 
 
 def test_a_pool_that_has_them_all_is_no_matter() -> None:

@@ -263,7 +263,7 @@ def test_a_node_that_nobody_can_copy_from_is_restarted_though_it_has_the_only_co
         step = plan_restart(nodes, KafkaState(frozenset(brokers), quorum(), [only]))
         assert isinstance(step, RestartNode)
         assert step.node.id == 1
-        assert any("only node-1 has all records of these partitions" in note for note in step.notes)
+        assert any("Only node-1 has all records of these partitions" in note for note in step.notes)
 
 
 def test_the_active_controller_goes_before_others_if_it_is_what_they_wait_for() -> None:
@@ -448,4 +448,4 @@ def test_a_broken_node_that_still_serves_waits_until_kafka_has_noticed_an_evicti
     expired = dataclasses.replace(node(1), certificate_expired=True)
     evicted = dataclasses.replace(node(2, stale=False, health=NodeHealth.STARTING), stopping=True)
     step = plan_restart([node(0, stale=False), expired, evicted], kafka(partition("orders", {0, 1, 2})))
-    assert step.why == ["node-2 is going down, and Kafka hasn't noticed yet"]
+    assert step.why == ["node-2 is stopping, and Kafka hasn't detected that yet"]

@@ -56,15 +56,15 @@ def test_what_is_no_quantity_is_named(memory: str | int, count: int) -> None:
 @pytest.mark.parametrize(
     ("type_", "host", "replicas", "says"),
     [
-        ("LoadBalancer", "kafka.example.com", 3, "Put {nodeId} into advertisedHost"),
+        ("LoadBalancer", "kafka.example.com", 3, "Include {nodeId} in advertisedHost"),
         ("LoadBalancer", "kafka.example.com", 1, None),
         ("LoadBalancer", "kafka-{nodeId}.example.com", 3, None),
         ("LoadBalancer", None, 3, None),
         ("NodePort", "kafka.example.com", 3, None),
         ("NodePort", "192.0.2.1", 3, None),
         ("NodePort", "2001:db8::1", 3, None),
-        ("NodePort", "kafka.example.com:9095", 3, "without a port"),
-        ("NodePort", "https://kafka.example.com", 3, "without a port"),
+        ("NodePort", "kafka.example.com:9095", 3, "without a scheme or port"),
+        ("NodePort", "https://kafka.example.com", 3, "without a scheme or port"),
     ],
 )
 def test_a_listener_has_to_lead_clients_to_each_broker(
@@ -129,7 +129,7 @@ def test_a_default_must_not_ask_for_more_copies_in_sync_than_there_are(
 @pytest.mark.parametrize("name", ["team-*", "team-.*", "Team-A", "team_a", "a,b", "team-a ", "**"])
 def test_a_namespace_that_cannot_exist_allows_nobody_and_is_refused(name: str) -> None:
     (said,) = list_spec_conflicts(spec(allowedNamespaces=["team-a", name]))
-    assert f"allowedNamespaces has {name}, which can't be the name of a namespace" in said
+    assert f"allowedNamespaces contains {name}, which isn't a valid namespace name" in said
     external = MessagingClusterSpec.model_validate(
         {"external": {"bootstrapServers": ["kafka:9092"]}, "allowedNamespaces": [name]}
     )
@@ -160,4 +160,4 @@ def test_no_example_has_a_conflict() -> None:
 def test_a_sidecar_must_leave_the_supervisor_its_port(port: int, count: int) -> None:
     sidecar = {"name": "agent", "image": "agent", "ports": [{"containerPort": port}]}
     found = list_spec_conflicts(spec({"template": {"sidecars": [sidecar]}}))
-    assert ["has port 9089" in sentence for sentence in found] == [True] * count
+    assert ["uses port 9089" in sentence for sentence in found] == [True] * count

@@ -17,7 +17,7 @@ def warn(nodes, replicas):
 
 def test_brokers_with_replicas_that_the_spec_lacks_are_named():
     (warning,) = warn({0, 1, 2}, [0, 3, 4])
-    assert "replicas on brokers 3, 4, which this MessagingCluster doesn't have" in warning
+    assert "replicas on brokers 3, 4, which this MessagingCluster doesn't include" in warning
 
 
 def test_nodes_that_are_down_and_removed_brokers_without_replicas_are_not():

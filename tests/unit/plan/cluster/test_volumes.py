@@ -45,7 +45,7 @@ def test_volumes_grow_and_never_shrink(capacity: str | None) -> None:
     assert plan_resize(claim(capacity), "4Gi") == GrowVolume("4Gi")
     refused = plan_resize(claim(capacity), "1Gi")
     assert isinstance(refused, RefuseResize)
-    assert "data-a has 2Gi" in refused.message
+    assert "data-a has a size of 2Gi" in refused.message
     assert "set storage.size back to 2Gi" in refused.message
 
 
@@ -90,7 +90,7 @@ def claim(capacity: str | None, *conditions: tuple[str, str], sized_by: str = "s
     [
         ((), "the storage driver hasn't started to resize it"),
         ((("Resizing", ""),), "the storage driver is resizing it"),
-        ((("Resizing", ""), ("FileSystemResizePending", "")), "the file system is grown on the pod's machine"),
+        ((("Resizing", ""), ("FileSystemResizePending", "")), "waiting for the Kubernetes node to expand"),
         (
             (("Resizing", ""), ("ControllerResizeError", "no quota left")),
             "the storage driver reports an error: no quota left",

@@ -79,7 +79,7 @@ def test_a_scale_down_that_would_fill_the_disks_of_the_others_is_refused_with_wh
     assert step.problem is not None
     assert step.problem.reason is Reason.SCALE_DOWN_REFUSED
     for broker in range(3):
-        assert f"broker {broker} lacks " in step.problem.message
+        assert f"broker {broker} needs " in step.problem.message
     assert "85 %" in step.problem.message
     placed, sizes = four_brokers(60)
     known = measure_disks(folders(placed, sizes, 4), {}, 85)
@@ -102,7 +102,7 @@ def test_a_broker_that_is_gone_is_replaced_only_as_far_as_the_others_have_room()
     step = plan_reassignment(seen(placed, known, 4, 4, frozenset({3})), RATE)
     taken = Counter(one for name, replicas in step.begin.items() for one in set(replicas) - set(placed[name]))
     assert set(taken.values()) == {1}, "27 GiB each, of 50 that are left"
-    assert any("broker 0 lacks " in why and "topic orders" in why for why in step.waits)
+    assert any("broker 0 needs " in why and "topic orders" in why for why in step.waits)
 
 
 def test_what_is_on_its_way_is_counted() -> None:
@@ -135,7 +135,7 @@ def test_a_broker_that_does_not_say_how_much_room_it_has_gets_nothing() -> None:
     silent = PlacementBrokers(now.brokers.staying, frozenset({0, 1}), disks=known)
     step = plan_reassignment(ObservedReplicas(now.topics, {}, {}, {}, silent, now.leaving, silent=[2]), RATE)
     assert not any(2 in set(replicas) - set(placed[name]) for name, replicas in step.begin.items())
-    assert any("free disk space isn't known" in why and why.endswith(" 2") for why in step.waits)
+    assert any("until it can read their free disk space" in why and why.endswith(" 2") for why in step.waits)
 
 
 def test_replicas_are_shared_out_by_bytes_and_not_by_number() -> None:

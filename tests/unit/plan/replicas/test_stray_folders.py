@@ -78,8 +78,9 @@ def test_after_an_unclean_election_a_folder_stays_while_the_spec_lists_its_parti
 def test_the_report_has_the_size_and_the_reason_for_each_topic():
     left = {FOLDER: StrayVerdict.HELD, replace(FOLDER, name="bills", topic="bills"): StrayVerdict.DELETE}
     assert report_stray_folders(4, left, "permission denied").message == (
-        "broker 4 has 2Gi in 2 stray folders, which Kafka no longer uses: those of topic bills can't be deleted"
-        " (permission denied); those of topic orders stay until their RetentionHold ends"
+        "broker 4 has 2Gi in 2 stray folders (leftover replica data that Kafka no longer uses): the folders of topic "
+        "bills can't be deleted (permission denied); the folders of topic orders are kept until their "
+        "RetentionHold ends"
     )
 
 
@@ -87,4 +88,4 @@ def test_brokers_that_cannot_be_asked_cause_a_warning_only_if_they_may_lack_room
     entries = [report_unseen_folders(broker, "it is old", None) for broker in range(30)]
     assert list_stray_warnings(entries, ()) == []
     assert list_stray_warnings(entries, {7}) == [entries[7].message]
-    assert list_stray_warnings(entries, {1, 2, 3})[2:] == ["status.strayFolders has more on broker 3"]
+    assert list_stray_warnings(entries, {1, 2, 3})[2:] == ["see status.strayFolders for broker 3"]

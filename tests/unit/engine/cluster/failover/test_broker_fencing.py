@@ -132,7 +132,7 @@ async def test_the_registration_that_died_is_fenced_by_whoever_is_active_and_tol
     (note,) = await read_notes(world, fencer)
     assert {(broker, epoch) for _, broker, epoch in quorum.heartbeats} == {(DEAD, 42)}
     assert TWO not in {address for address, _, _ in quorum.heartbeats}  # it has died
-    assert f"(epoch 42) was fenced by controller {ONE}" in note
+    assert f"(broker epoch 42) was fenced by controller {ONE}" in note
     assert "OOMKilled, exit code 137" in note
     assert count_outcomes(world) == {"fenced": 1}
 
@@ -175,7 +175,7 @@ async def test_when_nobody_decides_the_session_times_out_and_that_is_told(
     monkeypatch.setattr(broker_fencing, "_PATIENCE", 0.02)
     fencer.on_pod_event(died())
     (note,) = await read_notes(world, fencer)
-    assert "they notice it only when its session times out" in note
+    assert "they detect the failure only when the node's session times out" in note
     assert count_outcomes(world) == {"failed": 1}
 
 

@@ -158,8 +158,8 @@ async def test_of_two_lost_volumes_one_is_given_up_and_the_other_waits(world: Wo
         world.kubernetes.delete("Node", "", str(number))
         pods[number] = make_pod(world, number, None)
     given_up, kept = await recover(world, pods)
-    assert "copies its data from other nodes" in given_up.message
-    assert "demo-n-1 must be back first" in kept.message
+    assert "its data will be copied from other nodes" in given_up.message
+    assert "demo-n-1 must be ready first" in kept.message
     assert [given_up.waiting, kept.waiting] == [True, True]
     assert list_deleted(world) == [("PersistentVolumeClaim data-demo-n-1", None)]
     assert [(event["type"], event["reason"], event["note"]) for event in await world.flush_events()] == [
@@ -174,17 +174,17 @@ async def test_a_node_waits_for_another_that_comes_but_not_for_one_whose_machine
     pods[2] = make_pod(world, 2, None)
     pods[1]["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
     (problem,) = await recover(world, pods)
-    assert "demo-n-1 must be back first" in problem.message
+    assert "demo-n-1 must be ready first" in problem.message
     world.kubernetes.put(machine("1", ready=False))
     (problem,) = await recover(world, pods)
-    assert "copies its data from other nodes" in problem.message
+    assert "its data will be copied from other nodes" in problem.message
 
 
 async def test_a_volume_stays_while_its_rack_has_no_other_machine(world: World, pods: dict[int, Body]) -> None:
     world.kubernetes.delete("Node", "", "2")
     pods[2] = make_pod(world, 2, None)
     (problem,) = await recover(world, pods, rack="zone-2")
-    assert "no other machine is ready" in problem.message
+    assert "no other ready Kubernetes node" in problem.message
     world.kubernetes.put(machine("3"))
     world.kubernetes.merge("Node", "", "3", {"metadata": {"labels": {"topology.kubernetes.io/zone": "zone-2"}}})
     await recover(world, pods, rack="zone-2")
@@ -196,5 +196,5 @@ async def test_a_right_that_is_missing_is_named(world: World, pods: dict[int, Bo
     pods[2] = make_pod(world, 2, None)
     (problem,) = await recover(world, pods)
     assert problem.waiting
-    assert "lacks the right to get and list nodes, and to get persistentvolumes (" in problem.message
+    assert "doesn't have permission to get and list nodes, and to get persistentvolumes (" in problem.message
     assert "persistentvolumes is forbidden" in problem.message

@@ -92,7 +92,7 @@ async def test_it_is_written_down_then_done_once_and_the_audit_is_tried_until_it
         assert [(one.leader, one.audited) for one in world.resource(DEMO).status.unclean_elections] == [(1, True)]
     assert brokers.elections == 1
     assert [fact for fact, _ in brokers.list_facts()] == ["UncleanElectionAllowed", "UncleanElection"]
-    assert brokers.list_facts()[0][1].startswith("orders-0 gets an unclean election")
+    assert brokers.list_facts()[0][1].startswith("Sluice is starting an unclean election for orders-0")
     (event,) = await world.flush_events()
     assert (event["type"], event["reason"]) == ("Warning", "UncleanElection")
     assert event["note"].endswith("Reason given for allowing it: its disk is lost")
@@ -102,7 +102,9 @@ async def test_the_audit_hears_of_it_before_it_is_done(world: World, brokers: Le
     await elect(world, brokers, ENTRY)
     ((fact, message),) = brokers.list_facts()
     assert (fact, brokers.elections) == ("UncleanElectionAllowed", 0)
-    assert message.startswith("orders-0 gets an unclean election; records that only broker 2 has will be lost")
+    assert message.startswith(
+        "Sluice is starting an unclean election for orders-0; records that only broker 2 has will be lost"
+    )
     await elect(world, brokers, ENTRY)
     assert [fact for fact, _ in brokers.list_facts()] == ["UncleanElectionAllowed", "UncleanElection"]
 
@@ -156,7 +158,7 @@ async def test_who_dies_right_after_it_leaves_a_record_also_if_the_new_leader_is
         await elect(world, brokers, *consents)
         _, (fact, message) = brokers.list_facts()
         assert fact == "UncleanElection"
-        assert "orders-0 may have had an unclean election" in message
+        assert "an unclean election may have taken place for orders-0" in message
 
 
 async def test_what_comes_back_in_time_has_lost_nothing(world: World, brokers: LeaderlessPartition) -> None:

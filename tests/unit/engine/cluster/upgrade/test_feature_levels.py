@@ -188,6 +188,6 @@ async def test_levels_are_not_raised_while_a_node_is_away_and_the_older_version_
     (problem,) = view.problems
     assert (problem.waiting, problem.message) == (
         True,
-        "feature levels are raised when all nodes are ready, also demo-b-104",
+        "Sluice will raise the feature levels when all nodes are ready. Waiting for demo-b-104",
     )
     assert (read_levels(world), read_identity(world).format_version, view.finalized) == (LEVELS, "4.3.1", None)

@@ -56,7 +56,7 @@ def test_a_pod_that_is_ready_or_on_its_way_is_let_alone() -> None:
 
 
 def test_a_pod_that_a_quota_may_keep_from_being_created_points_to_its_stateful_set() -> None:
-    assert "the Events of its StatefulSet say why" in health_of(None)[1]
+    assert "check the Events of its StatefulSet" in health_of(None)[1]
 
 
 @pytest.mark.parametrize("reason", ["CrashLoopBackOff", "ImagePullBackOff", "CreateContainerConfigError"])
@@ -146,7 +146,9 @@ def test_until_when_a_sidecar_may_keep_a_stopped_node_away_is_told() -> None:
     leaving = {"metadata": {"deletionTimestamp": "2026-11-24T00:00:00Z"}, "spec": {"containers": [{}]}}
     assert health_of(leaving)[1] == "its pod is stopping"
     leaving["spec"]["containers"].append({"name": "shipper"})
-    assert health_of(leaving)[1].startswith("its pod is stopping, at the latest by 2026-11-24T00:00:00Z")
+    assert health_of(leaving)[1].endswith(
+        "stopping (containers that ignore SIGTERM are killed at 2026-11-24T00:00:00Z)"
+    )
 
 
 def test_an_init_container_that_fails_again_and_again_is_named() -> None:
@@ -186,10 +188,10 @@ def desired(**differences: str) -> dict[str, Any]:
 def test_why_a_node_must_be_restarted_is_told_by_what_differs() -> None:
     assert why_stale(made("2"), desired()) is None
     assert why_stale(None, desired()) is None
-    assert why_stale(made("1"), desired(image="j")) == "image j"
-    assert why_stale(made("1"), desired(config="demo-config-2")) == "its configuration has changed"
-    assert why_stale(made("1"), desired(tls="demo-tls-2")) == ("its certificate or the CAs that it trusts have changed")
-    assert why_stale(made("1"), desired()) == "its pod template has changed"
+    assert why_stale(made("1"), desired(image="j")) == "change to image j"
+    assert why_stale(made("1"), desired(config="demo-config-2")) == "the configuration has changed"
+    assert why_stale(made("1"), desired(tls="demo-tls-2")) == "the node's certificate or trusted CAs have changed"
+    assert why_stale(made("1"), desired()) == "the pod template has changed"
 
 
 @pytest.mark.parametrize(("days", "certificate_expired"), [(364, False), (365, True)])

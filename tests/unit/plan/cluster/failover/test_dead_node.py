@@ -78,9 +78,9 @@ def test_the_container_that_is_there_counts_before_the_one_before_it() -> None:
 @pytest.mark.parametrize(
     ("seen", "why"),
     [
-        (pod(RUNNING), "hasn't ended"),
-        (pod({"waiting": {"reason": "ContainerCreating"}}), "hasn't ended"),
-        (pod(terminated(), name="proxy"), "hasn't ended"),
+        (pod(RUNNING), "hasn't exited"),
+        (pod({"waiting": {"reason": "ContainerCreating"}}), "hasn't exited"),
+        (pod(terminated(), name="proxy"), "hasn't exited"),
         (pod(terminated(), node=None), "neither a broker nor a controller"),
         (pod(terminated(None)), "left no termination message"),
         (

@@ -20,7 +20,7 @@ from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, 
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 
 REPLACE = LostVolume.REPLACE
-WHERE = "worker-2, and there is no such machine any more"
+WHERE = "worker-2, which no longer exists"
 
 
 def lost(*, controller: bool = True, place: bool = True) -> StrandedNode:
@@ -45,7 +45,7 @@ def test_it_is_kept_unless_the_spec_says_otherwise_and_the_way_to_say_it_is_told
     found = plan_lost_volume(lost(), LostVolume.RETAIN, [], kafka())
     assert isinstance(found, KeepLostVolume)
     assert found.why.startswith(
-        "volume data-demo-n-2 is on worker-2, and there is no such machine any more. It is kept"
+        "volume data-demo-n-2 is on Kubernetes node worker-2, which no longer exists. Sluice keeps the volume"
     )
     patch = """--type=merge -p '{"spec":{"failover":{"lostVolume":"Replace"}}}'"""
     assert found.why.endswith(f"kubectl -n kafka patch messagingcluster.sluice.dev demo {patch}")
@@ -54,7 +54,7 @@ def test_it_is_kept_unless_the_spec_says_otherwise_and_the_way_to_say_it_is_told
 def test_it_is_given_up_when_the_others_have_everything() -> None:
     found = plan_lost_volume(lost(), REPLACE, [], kafka(partition((0, 1, 2), (0, 1)), partition((0, 1), (0,))))
     assert isinstance(found, ReplaceVolume)
-    assert "copies its data from other nodes" in found.why
+    assert "its data will be copied from other nodes" in found.why
 
 
 def test_a_partition_that_never_has_enough_replicas_needs_one_other() -> None:
@@ -66,8 +66,8 @@ def test_a_partition_that_never_has_enough_replicas_needs_one_other() -> None:
     [
         pytest.param(partition((0, 1, 2), (0,)), [], True, "in-sync replicas: orders-0 (1 of 2)", id="one lags behind"),
         pytest.param(partition((2,), (2,)), [], True, "in-sync replicas: orders-0 (0 of 1)", id="the only copy"),
-        pytest.param(partition((0, 1), (0, 1)), ["demo-n-1"], True, "demo-n-1 must be back first", id="one at a time"),
-        pytest.param(partition((0, 1), (0, 1)), [], False, "no other machine is ready", id="nowhere to go"),
+        pytest.param(partition((0, 1), (0, 1)), ["demo-n-1"], True, "demo-n-1 must be ready first", id="one at a time"),
+        pytest.param(partition((0, 1), (0, 1)), [], False, "no other ready Kubernetes node", id="nowhere to go"),
     ],
 )
 def test_what_is_waited_for_is_told_with_the_command_that_goes_on_without_it(
@@ -82,15 +82,15 @@ def test_what_is_waited_for_is_told_with_the_command_that_goes_on_without_it(
 @pytest.mark.parametrize(
     ("seen", "why"),
     [
-        pytest.param(None, "Kafka doesn't answer", id="nobody can be asked"),
+        pytest.param(None, "Kafka isn't responding", id="nobody can be asked"),
         pytest.param(kafka(serving=(0, 1, 2)), "still receives heartbeats from demo-n-2", id="the broker serves"),
         pytest.param(kafka(voting=(0, 1, 2)), "still receives heartbeats from demo-n-2", id="the controller votes"),
         pytest.param(
             kafka(voting=(1,)),
-            "can join only when 2 controllers are caught up, and now only 1 of 3 are",
+            "can join only when 2 controllers are caught up, but only 1 of 3 are",
             id="no majority",
         ),
-        pytest.param(kafka(voting=()), "now only 0 of 3 are", id="no leader"),
+        pytest.param(kafka(voting=()), "but only 0 of 3 are", id="no leader"),
         pytest.param(kafka(partition((0, 1, 2), (2,))), "has every record of orders-0", id="the others lack records"),
         pytest.param(
             kafka(partition((0, 2), (0, 2)), serving=(1,)),

@@ -50,7 +50,7 @@ def test_one_that_lacks_something_or_is_about_another_time_is_told_what_to_say(c
     [
         (None, ALIVE, "doesn't exist"),
         (LeaderCandidates(ID, 2, 8, (1, 2, 3), (2,)), ALIVE, "has a leader (broker 2)"),
-        (GONE, {0, 3}, "broker 3 is back"),
+        (GONE, {0, 3}, "broker 3 is available again"),
         (GONE, {0}, "none of its replicas is running (brokers 1, 2, 3)"),
     ],
     ids=["no partition", "a leader", "one that has all is back", "nobody who could"],

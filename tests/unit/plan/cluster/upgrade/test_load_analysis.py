@@ -43,15 +43,12 @@ def test_a_node_beyond_an_absolute_limit_passes_if_its_peers_are_or_were_as_busy
 def test_request_handlers_are_too_busy_beyond_the_limit_or_far_beyond_the_others() -> None:
     assert of(NodeLoad(0.05, 0.01, 0), NodeLoad(0.2, 0.01, 0)).why == [
         (
-            "request handlers of node 1 were busy 95 % of the time; the limit is 90 %, and nodes without the upgrade "
-            "had 80 %"
+            "request handlers of node 1 were busy 95 % of the time; the limit is 90 %, and the value on nodes without "
+            "the upgrade was 80 %"
         )
     ]
     assert of(NodeLoad(0.3, 0.01, 0), NodeLoad(0.8, 0.01, 0)).why == [
-        (
-            "request handlers of node 1 were busy 70 % of the time; the limit is 300 % of what it is on "
-            "other nodes (20 %)"
-        )
+        ("request handlers of node 1 were busy 70 % of the time; the limit is 300 % of the value on other nodes (20 %)")
     ]
     assert of(NodeLoad(0.6, 0.01, 0), NodeLoad(0.99, 0.01, 0)).result is AnalysisResult.PASSED, (
         "idle for half of the time is well"
@@ -60,10 +57,11 @@ def test_request_handlers_are_too_busy_beyond_the_limit_or_far_beyond_the_others
 
 def test_garbage_collections_are_too_long_beyond_the_limit_or_far_beyond_the_others() -> None:
     assert of(NodeLoad(0.9, 0.25, 0), NodeLoad(0.9, 0.15, 0)).why == [
-        "garbage collections of node 1 took 25 % of the time; the limit is 20 %, and nodes without the upgrade had 15 %"
+        "garbage collection on node 1 took 25 % of the time; the limit is 20 %, and the value on nodes without the "
+        "upgrade was 15 %"
     ]
     assert of(NodeLoad(0.9, 0.1, 0)).why == [
-        ("garbage collections of node 1 took 10 % of the time; the limit is 300 % of what it is on other nodes (1 %)")
+        ("garbage collection on node 1 took 10 % of the time; the limit is 300 % of the value on other nodes (1 %)")
     ]
     assert of(NodeLoad(0.9, 0.04, 0)).result is AnalysisResult.PASSED, "a few milliseconds more are noise"
 
@@ -74,12 +72,7 @@ def test_who_has_just_started_may_be_busy_for_a_while_but_not_without_its_disk()
 
     assert cold(NodeLoad(0.9, 0.1, 0)) == AnalysisVerdict(
         AnalysisResult.UNSETTLED,
-        [
-            (
-                "garbage collections of node 1 took 10 % of the time; the limit is 300 % of what it is on other "
-                "nodes (1 %)"
-            )
-        ],
+        [("garbage collection on node 1 took 10 % of the time; the limit is 300 % of the value on other nodes (1 %)")],
     )
     assert cold(NodeLoad(0.9, 0.01, 1)) == AnalysisVerdict(
         AnalysisResult.UNKNOWN, ["node 1 has offline log directories: 1"]
@@ -94,7 +87,7 @@ def test_without_nodes_like_it_only_the_limits_count() -> None:
 def test_nodes_like_it_whose_metrics_are_missing_are_no_success_unless_one_of_them_has_some() -> None:
     canary = NodeLoad(0.2, 0.15, 0)
     assert of(canary, None) == AnalysisVerdict(
-        AnalysisResult.UNKNOWN, ["metrics of node 0, 2 haven't been measured for long enough"]
+        AnalysisResult.UNKNOWN, ["Sluice hasn't collected metrics from node 0, 2 for long enough yet"]
     )
     other = NodeLoads({1: canary, 2: canary}, {0: "no answer within 3 s"})
     assert assess_loads({1: {0, 2}}, other, LoadLimits()).result is AnalysisResult.PASSED
@@ -108,7 +101,7 @@ def test_a_log_directory_that_is_offline_pauses_the_upgrade() -> None:
 def test_metrics_that_are_missing_are_no_success() -> None:
     unread = assess_loads({1: {0}, 2: {0}}, NodeLoads({0: WELL}), LoadLimits())
     assert unread.result is AnalysisResult.UNKNOWN
-    assert unread.why == ["metrics of node 1, 2 haven't been measured for long enough"]
+    assert unread.why == ["Sluice hasn't collected metrics from node 1, 2 for long enough yet"]
     away = assess_loads({1: {0}}, NodeLoads({0: WELL}, {1: "no answer within 3 s"}), LoadLimits())
     assert away.result is AnalysisResult.UNKNOWN
     assert "node 1: no answer within 3 s" in away.why[0]

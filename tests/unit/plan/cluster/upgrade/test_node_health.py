@@ -60,7 +60,7 @@ def test_a_node_that_does_not_stay_ready_goes_back() -> None:
         fleet.look()
         assert fleet.now.hour == 0, "within an hour"
     assert fleet.record is not None
-    assert fleet.record.evidence == ["node-1 became unready 6 times while it was watched"]
+    assert fleet.record.evidence == ["node-1 became unready 6 times while Sluice was observing it"]
 
 
 def phase_of_or_none(fleet: Fleet) -> UpgradePhase | None:

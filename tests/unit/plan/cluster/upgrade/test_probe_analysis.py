@@ -85,7 +85,7 @@ def test_failures_through_the_canary_alone_are_its_own() -> None:
     failed = of(measured(0.01, failures=3), measured(0.01))
     assert failed.result is AnalysisResult.FAILED
     assert failed.why == [
-        "the probe failed 3 times through broker 1; the limit is 2. The last error: produce: no answer"
+        "the probe failed 3 times on broker 1; the limit is 2. The last error was: produce: no answer"
     ]
     assert of(measured(0.01, failures=3), measured(0.01, failures=3)).result is AnalysisResult.UNKNOWN
 

@@ -65,7 +65,7 @@ def test_what_is_missing_is_no_success_and_no_failure() -> None:
     for none in ([], [float("nan")], "it can't be reached"):
         assert of([0.1], [0.1], [0.1], none).result is AnalysisResult.UNKNOWN
         assert of(*[none] * 20).result is AnalysisResult.UNKNOWN
-    assert of([]).why == ["errors of demo-nodes-1-0 isn't known: the query returns no series"]
+    assert of([]).why == ['the query "errors of demo-nodes-1-0" has no result: Prometheus returned no series']
 
 
 def test_a_query_fails_with_more_answers_beyond_its_limits_than_are_tolerated() -> None:
@@ -74,8 +74,8 @@ def test_a_query_fails_with_more_answers_beyond_its_limits_than_are_tolerated() 
     assert failed.result is AnalysisResult.FAILED
     assert failed.why == [
         (
-            "errors of demo-nodes-1-0 was beyond its limit 3 times, and only 2 are tolerated: 0.8, above the "
-            "maximum of 0.5"
+            'the query "errors of demo-nodes-1-0" was outside its limit 3 times, and failureLimit is 2. '
+            "Latest result: 0.8, above the maximum of 0.5"
         )
     ]
     low = answered([1, 0.2], query=Query(name="orders", query="x", min=0.5, max=2))

@@ -39,8 +39,8 @@ def test_what_another_release_makes_of_the_same_spec_waits_for_a_window_or_a_wor
     fleet = Fleet(["cb"] * 3, release_only=True, permission=CLOSED)
     decision = fleet.decide()
     assert isinstance(decision, DeferRestarts)
-    assert "3 nodes run the pod template of another Sluice release. The restart (image new)" in decision.why
-    assert "opens at 2026-11-25T03:00Z, or at once if you run kubectl sluice upgrade roll" in decision.why
+    assert "3 nodes run pods from another Sluice release (image new). The restart" in decision.why
+    assert "opens at 2026-11-25T03:00Z, or when you run kubectl sluice upgrade roll" in decision.why
     fleet.permission = replace(CLOSED, forced=True)
     fleet.act(fleet.decide())
     fleet.permission = CLOSED  # the word is used up, and holds for all of it
@@ -188,10 +188,13 @@ def test_what_failed_is_tried_again_when_it_was_taken_back_though_a_release_wait
     ("missing", "told"),
     [
         ({"measured": {0: WELL}}, "the probe has measured broker 1 fewer than 3 times"),
-        ({"kafka": None}, "Kafka doesn't answer, so the state of its partitions isn't known"),
-        ({"loads": NodeLoads({0: NodeLoad(1, 0, 0)})}, "metrics of node 1 haven't been measured for long enough"),
+        ({"kafka": None}, "Kafka isn't responding, so the state of its partitions is unknown"),
+        ({"loads": NodeLoads({0: NodeLoad(1, 0, 0)})}, "hasn't collected metrics from node 1 for long enough"),
         ({"loads": NodeLoads({}, {1: "no answer"})}, "metrics can't be read: node 1: no answer"),
-        ({"answers": [QueryResults(FilledQuery(Query(name="orders", query="x", min=1), "x"))]}, "orders isn't known"),
+        (
+            {"answers": [QueryResults(FilledQuery(Query(name="orders", query="x", min=1), "x"))]},
+            '"orders" has no result',
+        ),
     ],
 )
 def test_whatever_is_not_measured_pauses_and_goes_on_when_it_is(missing: dict[str, Any], told: str) -> None:
@@ -214,7 +217,7 @@ def test_a_controller_is_compared_with_controllers() -> None:
     fleet.play(UpgradePhase.ROLLED_BACK)
     assert fleet.record is not None
     assert fleet.record.evidence == [
-        ("garbage collections of node 4 took 15 % of the time; the limit is 300 % of what it is on other nodes (1 %)")
+        ("garbage collection on node 4 took 15 % of the time; the limit is 300 % of the value on other nodes (1 %)")
     ]
 
 
@@ -224,7 +227,7 @@ def test_a_query_beyond_its_limit_takes_the_canary_back_before_its_soak_ends() -
     fleet.play(UpgradePhase.ROLLED_BACK)
     assert fleet.now - BEGIN < timedelta(seconds=60)
     assert fleet.record is not None
-    assert "failed orders was beyond its limit 3 times" in fleet.record.evidence[0]
+    assert '"failed orders" was outside its limit 3 times' in fleet.record.evidence[0]
 
 
 def test_a_canary_through_which_the_probe_fails_goes_back_before_its_soak_ends() -> None:
