@@ -166,8 +166,12 @@ def test_an_unknown_version_is_refused_even_where_the_crd_is_an_older_one() -> N
             "replication.factor to 3, but spec.nodePools defines only 1 broker:",
         ),
         ({"default.replication.factor": "5"}, 3, "replication.factor to 5, but spec.nodePools defines only 3 brokers"),
-        ({"min.insync.replicas": "4"}, 3, "min.insync.replicas 4 is above default.replication.factor 3"),
-        ({"transaction.state.log.min.isr": "3"}, 2, "min.isr 3 is above transaction.state.log.replication.factor"),
+        ({"min.insync.replicas": "4"}, 3, "min.insync.replicas to 4, but default.replication.factor is only 3"),
+        (
+            {"transaction.state.log.min.isr": "3"},
+            2,
+            "min.isr to 3, but transaction.state.log.replication.factor is only 2",
+        ),
         ({"share.coordinator.state.topic.min.isr": "two"}, 3, "must be a whole number, at least 1"),
     ],
 )
