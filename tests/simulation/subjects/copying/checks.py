@@ -196,7 +196,7 @@ class CopyRun:
                 self._violate("a completed replay says what it lacks", f"nothing about {missing} in {span}")
 
     def _check_unread(self, span, offset):
-        """A plan may stop reading only as "Late records at the end" in docs/guides/replay.md says."""
+        """A plan may stop reading only as "Late records" in docs/reference/replay-behavior.md says."""
         chosen, records = self.spec["source"]["range"], self.situation.sources[span.source][span.partition].records
         late_ms = span.end.value + chosen.get("latenessSeconds", 3600) * 1000
         rest = [record for record in records if record.offset >= offset]

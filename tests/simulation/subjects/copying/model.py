@@ -262,7 +262,7 @@ def _list_target_refusals(spec, situation, spans):
 
 
 def _copy_span(name, spec, span, in_range, target, prediction):
-    """Apply the rules in the order of "Combine them" in docs/guides/replay-ordering.md."""
+    """Apply the rules in the order of "Skipping records" in docs/reference/replay-behavior.md."""
     select, selected, failures = spec.get("select", {}), [], []
     unevaluated = prediction.unevaluated[span] = {}
     for record in in_range:
