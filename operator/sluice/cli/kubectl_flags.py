@@ -100,8 +100,8 @@ def _flag_length(flag: str) -> int:
     return 1 if flag[:2] in _WITH_VALUE_SHORT else 0
 
 
-class QuickCommand:
-    """Mixin for all commands and groups: ``--version``, a fast ``--help``, and untruncated summaries."""
+class CommonBehaviour:
+    """Mixin for all commands and groups: ``--version``, and untruncated summaries."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the flags. Every command answers ``--version``, without listing it in its help."""
@@ -113,22 +113,12 @@ class QuickCommand:
             typer.echo(__version__)
             raise typer.Exit from None
 
-    def get_help_option(self, ctx: Any) -> Any:
-        """The option ``--help``, with False as its default.
-
-        Typer would send its unset default through pydantic, whose import takes longer than the rest of the start.
-        """
-        option = super().get_help_option(ctx)  # type: ignore[misc]
-        if option is not None:
-            option.default = False
-        return option
-
     def get_short_help_str(self, limit: int = 0) -> str:
         """The first sentence of the command's help, never truncated."""
         return super().get_short_help_str(limit=1_000)  # type: ignore[misc, no-any-return]
 
 
-class PlainCommand(QuickCommand, TyperCommand):
+class PlainCommand(CommonBehaviour, TyperCommand):
     """A command that takes no flag of kubectl."""
 
     def invoke(self, ctx: Any) -> Any:
@@ -143,7 +133,7 @@ class PlainCommand(QuickCommand, TyperCommand):
             raise typer.Exit(128 + signal.SIGPIPE) from None
 
 
-class KubectlGroup(QuickCommand, TyperGroup):
+class KubectlGroup(CommonBehaviour, TyperGroup):
     """A group of commands that also accepts kubectl's flags (``-n``, ``--context``) before a command's name."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:

@@ -1,6 +1,7 @@
 """The commands: ``sluice operator``, the workers, and what people use as ``kubectl sluice …``.
 
-Each command imports what it needs when it runs, so that every command starts fast and small.
+Each command imports what it needs when it runs. Otherwise ``--help`` would load every library, and each worker would
+keep the operator's libraries in its memory.
 """
 
 from __future__ import annotations
@@ -8,13 +9,12 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Any
 
 import typer
 
 from sluice.cli import commands, container_commands
 from sluice.cli.kubectl_flags import KubectlGroup
-from sluice.cli.quick_start import narrow_commands, prepare_quick_start
 
 _HELP = """Sluice: a Kubernetes operator for Apache Kafka with bounded, exactly-once, audited replay.
 
@@ -27,25 +27,20 @@ During an incident, run "kubectl sluice" with one of these commands:
   group rewind GROUP --to 9h    make a group read the last nine hours again
   group redrive GROUP           send a group's dead letters back
 """
-_IN_CONTAINERS: Final = frozenset({"operator", "replay-worker", "archive-worker", "archive-maintenance"})
 
 
 class SluiceProgram(typer.Typer):
     """The commands, as the installed scripts call them."""
 
     def __call__(self, args: Sequence[str] | None = None, **options: Any) -> Any:
-        """Run the command of this process. Those of containers care for memory more than for their start."""
-        words = sys.argv[1:] if args is None else args
-        if _IN_CONTAINERS.isdisjoint(words[:1]):
-            prepare_quick_start()
+        """Run the command. As a plugin of kubectl, the program calls itself ``kubectl sluice`` in its help."""
         if args is None and os.path.basename(sys.argv[0]) == "kubectl-sluice":
             options.setdefault("prog_name", "kubectl sluice")
-        return typer.Typer.__call__(narrow_commands(self, words), args, **options)
+        return super().__call__(args, **options)
 
 
 app = SluiceProgram(
     name="sluice",
-    callback=lambda: None,  # so that it stays a group when it is narrowed to one command
     cls=KubectlGroup,
     epilog="-n, --context and --kubeconfig can come before or after the command, as with kubectl. Specify an object "
     "as NAME or NAMESPACE/NAME.",

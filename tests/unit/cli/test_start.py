@@ -14,9 +14,8 @@ from typer.core import TyperGroup
 from sluice import __version__
 from sluice.cli.main import app
 
-_OF_DEFERRED = {"kafka.errors", "kafka.protocol.api_message", "kubernetes.client", "kubernetes.aio.client"}
-"""These stand for their packages, which are known to Python from the start, without being loaded."""
-HEAVY = {"aiohttp", "cryptography", "kopf", "numpy", "pydantic", "rich", "yaml", *_OF_DEFERRED}
+HEAVY = {"aiohttp", "cryptography", "kafka", "kopf", "kubernetes", "numpy", "rich", "sluice.api.base", "yaml"}
+"""``sluice.api.base`` stands for the models of the kinds. Typer itself imports pydantic, to check values."""
 
 SCRIPT = """
 import json, sys

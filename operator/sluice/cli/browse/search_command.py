@@ -8,7 +8,6 @@ import typer
 
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName
 from sluice.cli.options import Context, Namespace, Output, add_commands
-from sluice.cli.quick_start import import_ahead
 from sluice.cli.replay import selection_options as selects
 
 SearchStart = Annotated[
@@ -67,7 +66,6 @@ def search(
     Give keys and headers as topic tail shows them. Exit code 1 if no record is found, and 3 if the search stopped early
     or couldn't judge some records, or Kafka has deleted records of the range.
     """
-    import_ahead(*(["aiohttp"] if config is None else []), "numpy")
     from sluice.cli.browse.search import SearchRequest, run_search
     from sluice.plan.browse.search_selection import SearchSelection
 
