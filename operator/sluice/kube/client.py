@@ -15,8 +15,8 @@ from urllib.parse import quote, urlencode
 import aiohttp
 import orjson
 from kubernetes.aio.client.configuration import Configuration
-from kubernetes.aio.config import load_incluster_config, load_kube_config, refresh_token
-from kubernetes.aio.config.kube_config import KubeConfigLoader
+from kubernetes.aio.config import load_incluster_config, refresh_token
+from kubernetes.aio.config.kube_config import KUBE_CONFIG_DEFAULT_LOCATION, KubeConfigLoader, KubeConfigMerger
 from multidict import CIMultiDict
 
 from sluice.api.base import API_VERSION, FIELD_MANAGER
@@ -87,6 +87,19 @@ def version_of(metadata: Mapping[str, Any]) -> int:
     return int(version) if version.isdigit() else 0
 
 
+def _read_kubeconfig(paths: str | None, context: str | None) -> tuple[KubeConfigLoader, Mapping[str, Any]]:
+    """The loader for a context of the kubeconfig, and the settings of the context's user, which may be empty.
+
+    The library ignores a user's settings for impersonation, and its ``load_kube_config`` doesn't return them.
+    """
+    merged = KubeConfigMerger(KUBE_CONFIG_DEFAULT_LOCATION if paths is None else paths).config
+    # Without a base path, a relative path is resolved from the file in which it stands, as kubectl does.
+    loader = KubeConfigLoader(merged, active_context=context, config_base_path=None)
+    name = loader.current_context["context"].get("user")
+    entry = merged["users"].get_with_name(name, safe=True) if name else None
+    return loader, {} if entry is None else entry["user"].value
+
+
 def _no_fence() -> None:
     """Allow every write: the default for the CLI, which needs no leadership."""
 
@@ -136,15 +149,14 @@ class Kube:
         """
         configuration = Configuration()
         loader: KubeConfigLoader | None = None
+        user: Mapping[str, Any] = {}
         if kubeconfig is None and "KUBERNETES_SERVICE_HOST" in os.environ and "KUBECONFIG" not in os.environ:
             load_incluster_config(client_configuration=configuration)
         else:
-            loader = await load_kube_config(
-                config_file=kubeconfig, context=context, client_configuration=configuration, persist_config=False
-            )
+            loader, user = _read_kubeconfig(kubeconfig, context)
+            await loader.load_and_set(configuration)
             configuration.proxy = configuration.proxy or proxy_for(configuration.host, os.environ)
         client = cls(configuration, fence=fence, count=count, field_manager=field_manager)
-        user = loader._user.value if loader is not None and loader._user else {}
         client._as = impersonation_headers(user)
         if "exec" in user:
             client._refresher = asyncio.create_task(refresh_token(loader, configuration), name="kubeconfig token")

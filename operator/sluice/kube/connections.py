@@ -37,26 +37,36 @@ class KubeConnections(RESTClientObject):  # type: ignore[misc]  # it has no type
     """The Kubernetes client's HTTP layer, with long keep-alive and with pauses between new connections."""
 
     def __init__(self, configuration: Configuration) -> None:
-        # The configuration names the proxy. aiohttp would read the environment by other rules, for each request.
-        configuration.client_session_kwargs = {"trust_env": False}
         super().__init__(configuration)
+        self._slots = TimeSlots(APART_SECONDS)
+        self._connector = _Connector(limit=self.maxsize, ssl=self.ssl_context, keepalive_timeout=KEPT_SECONDS)
+        hooks = aiohttp.TraceConfig()
+        hooks.on_connection_create_start.append(self._wait_for_slot)
+        configuration.client_session_kwargs = {
+            "connector": self._connector,
+            "trace_configs": [hooks],
+            # The configuration specifies the proxy. aiohttp would read the environment by other rules, for each request.
+            "trust_env": False,
+        }
 
-    def _create_connector(self) -> aiohttp.TCPConnector:
-        return _Connector(limit=self.maxsize, ssl=self.ssl_context, keepalive_timeout=KEPT_SECONDS)
+    async def close(self) -> None:
+        """Close all connections. The library doesn't close a connector that it was given."""
+        await super().close()
+        await self._connector.close()
+
+    async def _wait_for_slot(self, *_: object) -> None:
+        """Delay a new connection until its time slot. aiohttp awaits this hook before it connects."""
+        if wait := self._slots.wait(asyncio.get_running_loop().time()):
+            await asyncio.sleep(wait)
 
 
 class _Connector(aiohttp.TCPConnector):
-    def __init__(self, **options: Any) -> None:
-        super().__init__(**options)
-        self._turns = TimeSlots(APART_SECONDS)
-
-    async def _create_connection(self, *args: Any, **options: Any) -> ResponseHandler:
-        if wait := self._turns.wait(asyncio.get_running_loop().time()):
-            await asyncio.sleep(wait)
-        return await super()._create_connection(*args, **options)
-
     def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
-        """Use this connection next. aiohttp uses all in turn, so those of the largest burst would never become idle."""
+        """Put a connection that has become free at the front of the pool, so that the next request uses it again.
+
+        aiohttp uses the pool's connections in turn, and has no setting for the order. All connections that a burst of
+        requests has opened would stay in use, and none would ever reach the idle timeout.
+        """
         super()._release(key, protocol, should_close=should_close)
         if (idle := self._conns.get(key)) and idle[-1][0] is protocol:
             idle.rotate()

@@ -40,9 +40,7 @@ class Registry(CollectorRegistry):
 
 
 class BulkGauge(Collector):
-    """A compact Prometheus gauge whose series are grouped by Kubernetes object. Its attributes mimic the library's."""
-
-    _type = "gauge"
+    """A compact Prometheus gauge whose series are grouped by Kubernetes object."""
 
     def __init__(self, name: str, documentation: str, labelnames: Sequence[str], registry: Registry) -> None:
         self._name = name

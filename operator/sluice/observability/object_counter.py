@@ -28,9 +28,7 @@ class _Series:
 
 
 class ObjectCounter(Collector):
-    """A Prometheus counter whose series belong to Kubernetes objects. Its attributes mimic the library's."""
-
-    _type = "counter"
+    """A Prometheus counter whose series belong to Kubernetes objects."""
 
     def __init__(self, name: str, documentation: str, labelnames: Sequence[str], registry: CollectorRegistry) -> None:
         self._name = name.removesuffix("_total")

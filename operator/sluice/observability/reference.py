@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, NamedTuple
 
 from prometheus_client.metrics import MetricWrapperBase
 
@@ -24,8 +24,14 @@ PROCESS: Final = (
 _OF_OBJECTS: Final = "namespace"
 """The label that marks metrics about objects, which only the leader reports."""
 
-Metric = tuple[str, MetricWrapperBase | BulkGauge | ObjectCounter]
-"""Name as it is scraped, and the metric."""
+
+class Metric(NamedTuple):
+    """A metric of the operator, under the name with which Prometheus scrapes it."""
+
+    name: str
+    type: str
+    labels: tuple[str, ...]
+    documentation: str
 
 
 def pages() -> dict[str, str]:
@@ -52,11 +58,11 @@ def metrics_page() -> str:
             "unless stated otherwise."
         ),
         "",
-        *_table(metric for metric in all_metrics if _OF_OBJECTS in _labels(metric)),
+        *_table(metric for metric in all_metrics if _OF_OBJECTS in metric.labels),
         "",
         "## Metrics about the operator",
         "",
-        *_table(metric for metric in all_metrics if _OF_OBJECTS not in _labels(metric)),
+        *_table(metric for metric in all_metrics if _OF_OBJECTS not in metric.labels),
         "",
         "Prometheus' client library adds these metrics of the process:",
         f"{', '.join(f'`{name}`' for name in PROCESS)}.",
@@ -75,18 +81,20 @@ def list_metrics() -> list[Metric]:
         for m in vars(owner).values()
         if isinstance(m, MetricWrapperBase | BulkGauge | ObjectCounter)
     ]
-    # The library has no other way to a metric's name and labels while it has no series.
-    return sorted((f"{m._name}_total" if m._type == "counter" else str(m._name), m) for m in collectors)
+    return sorted(map(_describe, collectors))
 
 
-def _labels(metric: Metric) -> tuple[str, ...]:
-    return tuple(metric[1]._labelnames)
+def _describe(collector: MetricWrapperBase | BulkGauge | ObjectCounter) -> Metric:
+    (family,) = collector.describe()
+    name = f"{family.name}_total" if family.type == "counter" else family.name
+    # The library has no public way to get the labels of a metric that has no series yet.
+    return Metric(name, family.type, tuple(collector._labelnames), family.documentation)
 
 
 def _table(found: Iterable[Metric]) -> list[str]:
     rows = [
-        f"| `{metric[0]}` | {metric[1]._type} | {', '.join(f'`{label}`' for label in _labels(metric))} |"
-        f" {metric[1]._documentation} |"
+        f"| `{metric.name}` | {metric.type} | {', '.join(f'`{label}`' for label in metric.labels)} |"
+        f" {metric.documentation} |"
         for metric in found
     ]
     return ["| name | type | labels | is |", "|---|---|---|---|", *rows]

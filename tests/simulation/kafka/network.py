@@ -200,7 +200,7 @@ class _Session:
 class _Manager:
     """Stands for kafka-python's connection manager, as far as `RequestChannel` uses it."""
 
-    _net = SimpleNamespace(_exception=None)
+    network = SimpleNamespace(has_crashed=False)
     _connection = SimpleNamespace(paused=False)
     controller = None
 

@@ -43,9 +43,9 @@ def test_alerts_watch_metrics_that_there_are() -> None:
     text = "\n".join(rule["expr"] for rule in RULES)
     suffixes = ("_bucket", "_count", "_sum")
     served = {
-        f"{name}{suffix}"
-        for name, one in list_metrics()
-        for suffix in (suffixes if one._type == "histogram" else ("",))
+        f"{metric.name}{suffix}"
+        for metric in list_metrics()
+        for suffix in (suffixes if metric.type == "histogram" else ("",))
     }
     assert set(re.findall(r"(?<!:)\bsluice_\w+", text)) <= served
     # Of Kafka's own: what the guide names. That nodes serve them is tested with the broker image.

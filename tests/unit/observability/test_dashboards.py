@@ -47,10 +47,10 @@ def test_panels_have_numbers_of_their_own_and_lie_side_by_side(dashboard: Dashbo
 @each_dashboard
 def test_it_asks_the_operator_for_metrics_and_labels_that_it_has(dashboard: Dashboard) -> None:
     known: dict[str, set[str]] = {}
-    for name, metric in list_metrics():
-        histogram = metric._type == "histogram"
+    for metric in list_metrics():
+        histogram = metric.type == "histogram"
         for part in ("_bucket", "_sum", "_count") if histogram else ("",):
-            known[name + part] = {*metric._labelnames, *(["le"] if part == "_bucket" else [])}
+            known[metric.name + part] = {*metric.labels, *(["le"] if part == "_bucket" else [])}
     for query in queries(dashboard):
         for name, chosen in OPERATOR.findall(query):
             assert name in known, query

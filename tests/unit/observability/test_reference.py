@@ -25,7 +25,7 @@ def served(registry: CollectorRegistry) -> set[str]:
 
 
 def test_every_metric_of_an_operator_has_its_row(registry: CollectorRegistry) -> None:
-    listed = [name for name, _ in list_metrics()]
+    listed = [metric.name for metric in list_metrics()]
     assert set(listed) == {name for name in served(registry) if name.startswith("sluice_")}
     rows = [line.split("`")[1] for line in metrics_page().splitlines() if line.startswith("| `")]
     assert sorted(rows) == listed

@@ -11,13 +11,12 @@ from functools import partial
 from typing import Any, Final, TypeVar
 
 from kafka import errors as client_errors
-from kafka.net.manager import KafkaConnectionManager
-from kafka.net.selector import NetworkSelector
 from kafka.protocol.admin import DescribeQuorumRequest
 from kafka.protocol.api_key import ApiKey
 from kafka.protocol.api_message import ApiMessage
 from kafka.protocol.metadata import ApiVersionsRequest, CoordinatorType, FindCoordinatorRequest
 
+from sluice.kafka.admin.connection_manager import ConnectionManager
 from sluice.kafka.admin.routed import RoutedManager
 from sluice.kafka.connection_attempt import ConnectionAttempt
 from sluice.kafka.connection_diagnosis import diagnose_connection
@@ -159,7 +158,7 @@ class RequestChannel:
         self.settings = settings
         self._fence = fence
         self._on_request = on_request
-        self._manager: KafkaConnectionManager | None = None
+        self._manager: ConnectionManager | None = None
         self._connecting = ConnectionAttempt(self._connect)
         self._coordinators: dict[tuple[int, str], int] = {}
         self._used_coordinators: set[tuple[int, str]] = set()
@@ -338,7 +337,7 @@ class RequestChannel:
         raise AssertionError("the last attempt returns or raises")
 
     async def _call_unthrottled(
-        self, manager: KafkaConnectionManager, call: Callable[[], Any], what: str, *, again: bool
+        self, manager: ConnectionManager, call: Callable[[], Any], what: str, *, again: bool
     ) -> Any:
         """Run a call, retrying while brokers throttle. A write that has waited is fenced again."""
         latest = time.monotonic() + THROTTLED_SECONDS
@@ -352,7 +351,7 @@ class RequestChannel:
             if not again:
                 self._fence()
 
-    async def _await(self, manager: KafkaConnectionManager, call: Callable[[], Any], what: str) -> Any:
+    async def _await(self, manager: ConnectionManager, call: Callable[[], Any], what: str) -> Any:
         """Run a call in the manager's thread, and wait for it here."""
         try:
             async with asyncio.timeout(REQUEST_SECONDS):
@@ -367,13 +366,13 @@ class RequestChannel:
         except RuntimeError as error:  # closed by another task while this one was about to send
             raise KafkaUnreachableError(f"{what}: {error}") from error
 
-    async def _connected(self) -> KafkaConnectionManager:
+    async def _connected(self) -> ConnectionManager:
         self.settings.require_valid_token()
-        if self._manager is not None and self._manager._net._exception is not None:
+        if self._manager is not None and self._manager.network.has_crashed:
             self._manager = None  # its thread has died
         return self._manager or await self._connecting.result()
 
-    async def _connect(self) -> KafkaConnectionManager:
+    async def _connect(self) -> ConnectionManager:
         settings = self.settings
         config: Mapping[str, Any] = settings.kafka_python_config() | {
             "request_timeout_ms": int(REQUEST_SECONDS * 1000),
@@ -383,10 +382,9 @@ class RequestChannel:
             "reconnect_backoff_max_ms": 5_000,
             "socket_connection_setup_timeout_ms": 5_000,
         }
-        net = NetworkSelector(client_id=CLIENT_ID)
         route = settings.route
-        manager = RoutedManager(net, route, settings, **config) if route else KafkaConnectionManager(net, **config)
-        net.start()
+        manager = RoutedManager(route, settings, **config) if route else ConnectionManager(**config)
+        manager.network.start()
         try:
             await await_kafka_future(manager.bootstrap_async(timeout_ms=BOOTSTRAP_SECONDS * 1000))
         except client_errors.KafkaError as error:
@@ -401,7 +399,7 @@ class RequestChannel:
         self._manager = manager
         return manager
 
-    async def _drop(self, manager: KafkaConnectionManager) -> None:
+    async def _drop(self, manager: ConnectionManager) -> None:
         """Forget a manager that can't reach the cluster, unless another task has done so."""
         if self._manager is manager:
             await self.close()
@@ -415,7 +413,7 @@ class _NotSentError(client_errors.KafkaError):  # type: ignore[misc] # the libra
         self.cause = cause
 
 
-async def _deliver(manager: KafkaConnectionManager, request: ApiMessage | RawRequest, node: int | None) -> Any:
+async def _deliver(manager: ConnectionManager, request: ApiMessage | RawRequest, node: int | None) -> Any:
     """Connect to ``node``, or to any that can be reached, then send. Runs in the manager's thread.
 
     Raises:
@@ -440,12 +438,12 @@ async def _deliver(manager: KafkaConnectionManager, request: ApiMessage | RawReq
             return await manager.send(request, node_id=target)
 
 
-def _another(manager: KafkaConnectionManager, tried: Collection[int | None]) -> int | None:
+def _another(manager: ConnectionManager, tried: Collection[int | None]) -> int | None:
     """A broker that wasn't tried; None if all were. The library would choose a dead one again and again."""
     return next((broker.node_id for broker in manager.cluster.brokers() if broker.node_id not in tried), None)
 
 
-def _controller_of(manager: KafkaConnectionManager) -> int | None:
+def _controller_of(manager: ConnectionManager) -> int | None:
     """The controller, where only it takes changes: under ZooKeeper. KRaft's brokers forward them, so any will do."""
     forwards = DescribeQuorumRequest.API_KEY in manager.broker_version_data.api_versions
     controller = manager.cluster.controller
@@ -459,11 +457,10 @@ def _is_not_from_controller(answer: Any) -> bool:
     return isinstance(answer, list | tuple) and any(map(_is_not_from_controller, answer))
 
 
-async def _shut(manager: KafkaConnectionManager) -> None:
-    net = manager._net
+async def _shut(manager: ConnectionManager) -> None:
     await await_kafka_future(manager.call_soon(manager.close))
-    await asyncio.to_thread(net.stop)
-    net.close()
+    await asyncio.to_thread(manager.network.stop)
+    manager.network.close()
 
 
 async def await_kafka_future(future: Any) -> Any:

@@ -7,18 +7,18 @@ from typing import Any
 
 from kafka.errors import KafkaConnectionError
 from kafka.future import Future
-from kafka.net.manager import KafkaConnectionManager
 from kafka.net.transport import KafkaSSLTransport, KafkaTCPTransport
 
+from sluice.kafka.admin.connection_manager import ConnectionManager
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import BrokerRoute, ConnectionSettings
 
 
-class RoutedManager(KafkaConnectionManager):  # type: ignore[misc] # the library ships no types
+class RoutedManager(ConnectionManager):
     """A connection manager that gets its sockets from a route, which runs in the event loop that created this."""
 
-    def __init__(self, net: Any, route: BrokerRoute, settings: ConnectionSettings, **config: Any) -> None:
-        super().__init__(net, **config)
+    def __init__(self, route: BrokerRoute, settings: ConnectionSettings, **config: Any) -> None:
+        super().__init__(**config)
         self._route, self._settings = route, settings
         self._event_loop = asyncio.get_running_loop()
 
@@ -28,9 +28,9 @@ class RoutedManager(KafkaConnectionManager):  # type: ignore[misc] # the library
         asyncio.run_coroutine_threadsafe(self._open(node.host, node.port, opened), self._event_loop)
         sock = await opened
         if self.ssl_enabled:
-            transport = KafkaSSLTransport(self._net, sock, host=node.host, ssl_context=self.config["ssl_context"])
+            transport = KafkaSSLTransport(self.network, sock, host=node.host, ssl_context=self.config["ssl_context"])
         else:
-            transport = KafkaTCPTransport(self._net, sock, host=node.host)
+            transport = KafkaTCPTransport(self.network, sock, host=node.host)
         try:
             await transport.handshake()
         except OSError as error:
