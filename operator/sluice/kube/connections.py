@@ -45,7 +45,7 @@ class KubeConnections(RESTClientObject):  # type: ignore[misc]  # it has no type
         configuration.client_session_kwargs = {
             "connector": self._connector,
             "trace_configs": [hooks],
-            # The configuration specifies the proxy. aiohttp would read the environment by other rules, for each request.
+            # The configuration specifies the proxy. aiohttp would find one in the environment, by other rules.
             "trust_env": False,
         }
 

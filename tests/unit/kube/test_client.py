@@ -227,3 +227,35 @@ async def test_it_acts_as_whom_the_kubeconfig_says_and_kubectl_would(tmp_path: P
         ("Impersonate-Group", "people"),
         ("Impersonate-Extra-team%2Fx", "a"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("context", "expected"), [(None, ("Bearer secret", "ann")), ("nobody", (None, None)), ("unknown", (None, None))]
+)
+async def test_a_contexts_user_may_be_in_another_file_or_be_missing(
+    tmp_path: Path, context: str | None, expected: tuple[str | None, str | None]
+) -> None:
+    seen = []
+
+    async def handle(request: web.Request) -> web.Response:
+        seen.append((request.headers.get("Authorization"), request.headers.get("Impersonate-User")))
+        return web.json_response({})
+
+    app = web.Application()
+    app.router.add_get("/version", handle)
+    async with TestServer(app) as running:
+        users = {"here": {"user": "me"}, "nobody": {}, "unknown": {"user": "absent"}}
+        clusters = {
+            "current-context": "here",
+            "contexts": [{"name": name, "context": {"cluster": "here", **user}} for name, user in users.items()],
+            "clusters": [{"name": "here", "cluster": {"server": str(running.make_url("/")).rstrip("/")}}],
+        }
+        first, second = tmp_path / "clusters", tmp_path / "private" / "users"
+        first.write_text(json.dumps(clusters))
+        second.parent.mkdir()
+        second.write_text(json.dumps({"users": [{"name": "me", "user": {"tokenFile": "token", "as": "ann"}}]}))
+        second.with_name("token").write_text("secret")
+        kube = await Kube.connect(kubeconfig=f"{first}:{second}", context=context)
+        await kube.version()
+        await kube.close()
+    assert seen == [expected]
