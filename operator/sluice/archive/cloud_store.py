@@ -1,4 +1,4 @@
-"""Real stores: S3, Azure and GCS through obstore, and S3's versions and locks through boto3.
+"""Real stores: S3, Azure and GCS through obstore, and S3's versions and locks through botocore.
 
 The libraries' errors quote requests and answers, with signatures and ids of keys. So none is passed on or chained.
 """
@@ -300,7 +300,7 @@ class VersionedS3Store(CloudStore):
 
     @cached_property
     def boto(self) -> Any:
-        """A client of boto3 with the same server and credentials."""
+        """A client of botocore with the same server and credentials."""
         import botocore.config
         import botocore.session
 
@@ -321,7 +321,7 @@ class VersionedS3Store(CloudStore):
             proxies={self._server.partition(":")[0]: self._proxy} if self._proxy else {},
         )
         verify: str | bool = True
-        if self._address.ca:  # boto3 takes only a file, which is deleted with this store.
+        if self._address.ca:  # botocore takes only a file, which is deleted with this store.
             self._ca_file = tempfile.NamedTemporaryFile("w", buffering=1, suffix=".pem")  # noqa: SIM115
             self._ca_file.write(f"{self._address.ca}\n")
             verify = self._ca_file.name
@@ -342,7 +342,7 @@ class VersionedS3Store(CloudStore):
         return client
 
     async def _call(self, action: str, call: Callable[[Any], Any], absent: tuple[str, ...] = ()) -> Any:
-        """Run a call of boto3 in a thread. The codes in ``absent`` give None."""
+        """Run a call of botocore in a thread. The codes in ``absent`` give None."""
 
         def run() -> Any:
             from botocore.exceptions import BotoCoreError, ClientError

@@ -1,4 +1,4 @@
-"""Lists the versions of objects in S3, a page at a time. The functions block, and take a client of boto3.
+"""Lists the versions of objects in S3, a page at a time. The functions block, and take a client of botocore.
 
 Stores differ in what a marker may be, and in what it saves:
 

@@ -130,7 +130,7 @@ class ObjectStore(Protocol):
         """
 
     async def get_oldest(self, name: str) -> bytes | None:
-        """The first version of an object, even if it was overwritten or hidden. On S3, this loads boto3."""
+        """The first version of an object, even if it was overwritten or hidden. On S3, this loads botocore."""
 
     async def create(self, name: str, data: bytes | bytearray | memoryview, *, locked_until: int = 0) -> str | None:
         """Create an object, and return its version, if the bucket has versions.
@@ -142,7 +142,7 @@ class ObjectStore(Protocol):
     async def list(
         self, prefix: str, *, after: str | None = None, limit: int | None = None, hidden: bool = False
     ) -> list[str]:
-        """The whole names in the folder ``prefix`` and below, ascending. With ``hidden`` also those, by boto3.
+        """The whole names in the folder ``prefix`` and below, ascending. With ``hidden`` also those, by botocore.
 
         It reads no page beyond the one that reaches ``limit``. Set that for any folder that grows with the archive.
         """

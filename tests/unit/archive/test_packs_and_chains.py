@@ -328,4 +328,4 @@ def test_a_malformed_document_is_refused_or_gives_a_usable_value(document, decod
 def test_archives_are_read_and_written_without_loading_pydantic():
     code = "import sys, sluice.archive.repository, sluice.archive.verify; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True).stdout.split()
-    assert {"pydantic", "numpy", "boto3"}.isdisjoint(loaded)
+    assert {"pydantic", "numpy", "botocore"}.isdisjoint(loaded)
