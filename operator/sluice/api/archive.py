@@ -53,7 +53,7 @@ ServerUrl = Annotated[
 
 
 class ArchiveTopics(Model):
-    """The topics to archive: all that one of the fields matches."""
+    """The topics to archive. A topic is archived if any of these fields matches it."""
 
     model_config = rules(
         cel(
@@ -74,11 +74,11 @@ class ArchiveTopics(Model):
     prefixes: list[TopicName] = Field(
         default_factory=list,
         max_length=100,
-        description="Beginnings of names in Kafka, without a wildcard, such as `shop.`.",
+        description="Prefixes of topic names in Kafka, without a wildcard, such as `shop.`.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     selector: LabelSelector | None = Field(
-        default=None, description="Labels of Topics, in all namespaces that the cluster allows."
+        default=None, description="Selects Topic objects by their labels, in all namespaces that the cluster allows."
     )
 
 
@@ -88,16 +88,18 @@ class ArchiveStorage(Model):
     url: str = Field(
         max_length=500,
         pattern=r"^(s3|gs|az)://[a-z0-9][a-z0-9._-]*(/[a-zA-Z0-9_=-][a-zA-Z0-9._=-]*)*/?$",
-        description="Bucket and prefix: `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`. The prefix belongs to this archive alone.",
+        description="Bucket and prefix: `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`. Nothing else may use the prefix.",
         json_schema_extra=pattern_message(
             "url has to be like s3://bucket/prefix, gs://bucket/prefix or az://container/prefix. Set a server's address in storage.endpoint"
         ),
     )
-    endpoint: ServerUrl | None = Field(default=None, description="Address of the server, if it isn't the cloud's own.")
+    endpoint: ServerUrl | None = Field(
+        default=None, description="Address of the storage service, if it isn't the cloud provider's default."
+    )
     region: str | None = Field(default=None, min_length=1, max_length=63, description="Region of an S3 bucket.")
     secret_name: SecretName | None = Field(
         default=None,
-        description="Secret with credentials that may read, list and create objects. Without it, the writer uses the identity of `template.serviceAccountName`, and the operator its own, if the chart's `cloudIdentity.namespaces` lists this namespace.",
+        description="Secret with credentials that may read, list and create objects. If it is unset, the archive writer uses the cloud identity of `template.serviceAccountName`. The operator then uses its own identity, provided that the Helm value `cloudIdentity.namespaces` lists this namespace.",
     )
     operator_secret_name: SecretName | None = Field(
         default=None,
@@ -105,7 +107,7 @@ class ArchiveStorage(Model):
     )
     ca_secret_ref: SecretKeyReference | None = Field(
         default=None,
-        description="CA certificate of `endpoint` in PEM, if it isn't a public one. It is trusted in addition to the system's CAs. S3 requests for object versions and locks trust only this CA.",
+        description="CA certificate of `endpoint` in PEM format, if a private CA is used. It is trusted in addition to the system's CAs. S3 requests for object versions and locks trust only this CA.",
     )
 
 
@@ -113,7 +115,7 @@ class ArchiveVault(Model):
     """The transit engine of Vault or OpenBao."""
 
     address: ServerUrl = Field(description="Address of the server, such as `https://vault.example.com:8200`.")
-    secret_name: SecretName = Field(description="Secret whose key `token` has a token for the server.")
+    secret_name: SecretName = Field(description="Secret that contains a Vault token in the key `token`.")
     mount: str = Field(
         default="transit",
         max_length=200,
@@ -126,7 +128,7 @@ class ArchiveVault(Model):
         default=None,
         max_length=200,
         pattern=r"^[a-zA-Z0-9_/-]+$",
-        description="Namespace in the server, if it has any.",
+        description="Vault namespace, if the server uses namespaces.",
     )
     key_prefix: str = Field(
         default="sluice",
@@ -138,34 +140,34 @@ class ArchiveVault(Model):
     )
     ca_secret_ref: SecretKeyReference | None = Field(
         default=None,
-        description="CA certificate of `address` in PEM, if it isn't a public one. It is trusted in addition to the system's CAs.",
+        description="CA certificate of `address` in PEM format, if a private CA is used. It is trusted in addition to the system's CAs.",
     )
 
 
 class ArchiveEncryption(Model):
-    """The root key, under which all other keys are stored in the bucket."""
+    """The root key, which encrypts all other encryption keys in the bucket."""
 
     model_config = rules(
         cel("has(self.secretName) != has(self.vault)", "encryption needs one root key: set either secretName or vault"),
         cel(
             "!has(self.confirmedCopy) || !has(self.vault)",
-            "confirmedCopy is for a root key in a Secret: remove it, since Vault keeps the key",
+            "confirmedCopy only applies to a root key in a Secret: remove it, because Vault stores the key",
         ),
     )
 
     secret_name: SecretName | None = Field(
         default=None,
-        description="Secret with the root key: 32 random bytes in base64, under any name. During a rotation it has two keys.",
+        description="Secret that contains the root key (32 random bytes in base64) under any name. During a rotation, it contains two keys.",
     )
     confirmed_copy: str | None = Field(
         default=None,
         min_length=1,
         max_length=64,
-        description="Fingerprint of the key in the Secret that Sluice writes with. By setting it you confirm that a copy of this key exists outside of this Kubernetes. Until then nothing is written, and `Ready` tells the fingerprint. Changing it rotates the root key.",
+        description="Fingerprint of the root key in the Secret that Sluice encrypts with. By setting it, you confirm that you have a copy of this key outside this Kubernetes cluster. Until then, nothing is archived, and the `Ready` condition shows the fingerprint. Changing the value rotates the root key.",
     )
     vault: ArchiveVault | None = Field(
         default=None,
-        description=f"A key in Vault or OpenBao, instead of a Secret. A new value of the annotation `{ROTATE_ANNOTATION}` rotates it.",
+        description=f"Stores the root key in Vault or OpenBao instead of a Secret. To rotate the key, set the `{ROTATE_ANNOTATION}` annotation to a new value.",
     )
 
 
@@ -179,7 +181,7 @@ class ArchiveLock(StrEnum):
 class VerifySchedule(Model):
     """Recurring verification."""
 
-    schedule: Schedule = Field(description="When a verification begins, as in cron and in UTC, such as `0 3 * * 0`.")
+    schedule: Schedule = Field(description="Cron schedule for verifications, in UTC, such as `0 3 * * 0`.")
 
 
 class ArchiveSpec(Model):
@@ -210,39 +212,40 @@ class ArchiveSpec(Model):
     storage: ArchiveStorage = Field(description="The bucket.")
     encryption: ArchiveEncryption = Field(description="The root key. Without it, nobody can read the archive.")
     keep: Duration = Field(
-        description="How long records and restore points stay in the archive, such as `400d`. A record stays until the last restore point that has it expires."
+        description="How long records and restore points are kept in the archive, such as `400d`. A record is kept until the last restore point that includes it expires."
     )
     late_after: Duration = Field(
         default="2m",
-        description="Age of the newest restore point from which the Archive isn't `Ready`. The alert `SluiceArchiveBehind` fires eight minutes later. A partition with an open transaction may be 15 minutes older.",
+        description="The Archive stops being `Ready` when its newest restore point is older than this. The `SluiceArchiveBehind` alert fires eight minutes later. A partition with an open transaction may be an additional 15 minutes behind.",
         json_schema_extra=omit_default(),
     )
     lock: ArchiveLock | None = Field(
         default=None,
-        description="Locks each object for `keep`, in an S3 bucket with Object Lock. With `Compliance` nobody can delete it earlier; with `Governance`, users with a special right can.",
+        description="Locks each object for the `keep` period, in an S3 bucket with Object Lock. With `Compliance`, nobody can delete an object earlier. With `Governance`, users with a special permission can.",
     )
     verify: VerifySchedule | None = Field(
         default=None,
-        description=f"Decrypts and checks the whole archive on a schedule. A new value of the annotation `{VERIFY_ANNOTATION}` does it once.",
+        description=f"Decrypts and checks the whole archive on a schedule. To verify it once, set the `{VERIFY_ANNOTATION}` annotation to a new value.",
     )
     regions: list[Region] | None = Field(
         default=None,
         min_length=1,
         max_length=MAX_REGIONS,
-        description="All regions in which the bucket stores data. A Topic with `spec.residency` is archived only if that lists all of them.",
+        description="All regions in which the bucket stores data. A Topic with `spec.residency` is archived only if its residency lists all of these regions.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     allow_shorter_keep: Duration | None = Field(
-        default=None, description="Consent to shorten `keep` to this very value, which deletes older records."
+        default=None,
+        description="To confirm a shorter `keep`, which deletes older records, set this field to the same value.",
     )
     allow_takeover_from: str | None = Field(
         default=None,
         min_length=1,
         max_length=64,
-        description="Consent to go on with an archive that has so far followed the Kafka with this cluster id. That Kafka's writer stops.",
+        description="To take over an archive that another Kafka cluster has written so far, set this field to that cluster's id. That cluster's archive writer then stops.",
     )
     template: WorkerPodTemplate | None = Field(
-        default=None, description="Additions to the pods of the writer, of maintenance, and of a restore's workers."
+        default=None, description="Settings for the pods of the archive writer, maintenance Jobs and restore workers."
     )
 
 
@@ -250,27 +253,27 @@ class CommitMark(Model):
     """One commit of an archive."""
 
     number: int = Field(description="Its number.")
-    hash: str = Field(description="SHA-256 of its object, which covers all commits before.")
+    hash: str = Field(description="SHA-256 hash of the commit's object, which also covers all earlier commits.")
 
 
 class HeldBackPartitions(Model):
-    """Partitions that a restore point has only up to an open transaction."""
+    """Partitions that a restore point includes only up to an open transaction."""
 
-    count: int = Field(description="Their number.")
-    partitions: list[str] = Field(description="The first 20 of them.")
+    count: int = Field(description="Number of these partitions.")
+    partitions: list[str] = Field(description="Names of the first 20 partitions.")
     since: Timestamp = Field(
-        description="Time up to which the point has all their records. It has all groups' offsets as of this time."
+        description="Time up to which the restore point includes all records of these partitions. The offsets of all groups are also from this time."
     )
 
 
 class VerificationStatus(Model):
-    """A verification that runs or has ended."""
+    """A running or finished verification."""
 
-    start_time: Timestamp = Field(description="When it began.")
+    start_time: Timestamp = Field(description="When the verification started.")
     request: str | None = Field(default=None, description=f"Value of `{VERIFY_ANNOTATION}` at that time.")
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")
-    percent: int | None = Field(default=None, description="Its progress, while it runs.")
-    defects: str | None = Field(default=None, description="The first defects that it has found.")
+    percent: int | None = Field(default=None, description="Progress of a running verification.")
+    defects: str | None = Field(default=None, description="The first defects that the verification found.")
 
 
 class OlderPoints(Model):
@@ -279,45 +282,48 @@ class OlderPoints(Model):
     oldest: Timestamp = Field(description="Time of the oldest restore point.")
     whole_since: Timestamp | None = Field(
         default=None,
-        description="From this point on, no point lacks records because of expiry or known damage. Unset if even the newest does.",
+        description="Restore points from this time onward aren't missing records because of expiry or known damage. Unset if even the newest restore point is missing records.",
     )
     exact_since: Timestamp | None = Field(
         default=None,
-        description="From this point on, compacted topics also come back exactly. Earlier points may lack keys that were changed later. Unset if even the newest isn't exact.",
+        description="Restore points from this time onward also restore compacted topics exactly. Earlier restore points may be missing keys that changed later. Unset if even the newest restore point isn't exact.",
     )
 
 
 class ArchiveRetention(Model):
     """The daily expiry."""
 
-    keep: str = Field(description="The `keep` in force. A shorter one needs `allowShorterKeep`.")
+    keep: str = Field(description="The `keep` period in effect. Shortening it requires `allowShorterKeep`.")
     checked_at: Timestamp = Field(description="When Sluice last looked for records to expire.")
-    delay: str | None = Field(default=None, description="Why something older than `keep` has stayed then.")
+    delay: str | None = Field(default=None, description="Why records older than `keep` didn't expire at that time.")
 
 
 class ArchiveErasures(Model):
     """The removal of erased records from the bucket. The archive's erased keys are numbered from 0."""
 
-    done: int = Field(default=0, description="Those below this number are removed, except for the `held` ones.")
-    held: list[int] = Field(default_factory=list, description="Those that wait for the end of a hold.")
-    due: int = Field(default=0, description="The next Job removes those below this number.")
-    after: Timestamp | None = Field(default=None, description="When that Job begins.")
-    error: str | None = Field(default=None, description="Why the last Job has failed.")
+    done: int = Field(
+        default=0, description="Erased keys below this number have been removed, except for those in `held`."
+    )
+    held: list[int] = Field(default_factory=list, description="Erased keys whose removal is waiting for a hold to end.")
+    due: int = Field(default=0, description="The next Job removes the erased keys below this number.")
+    after: Timestamp | None = Field(default=None, description="When the next Job starts.")
+    error: str | None = Field(default=None, description="Why the last Job failed.")
 
 
 class KeyReplacement(Model):
-    """A replacement of keys that runs or has ended."""
+    """A running or finished replacement of encryption keys."""
 
     request: str = Field(description=f"Value of the annotation `{REPLACE_KEYS_ANNOTATION}`.")
-    by: str = Field(description="Who has set it.")
+    by: str = Field(description="Who set the annotation.")
     topic_ids: list[str] = Field(default_factory=list, description="Ids of the topics whose keys are replaced.")
     first_day: str = Field(default="", description="First day whose keys are replaced.")
     last_day: str = Field(default="", description="Last day whose keys are replaced.")
-    after: Timestamp | None = Field(default=None, description="When the Job begins that writes the records again.")
+    after: Timestamp | None = Field(default=None, description="When the Job that re-encrypts the records starts.")
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")
-    message: str = Field(default="", description="What happens, or until when the old keys open anything.")
+    message: str = Field(default="", description="Current progress, or how long the old keys can still decrypt data.")
     next_request: str | None = Field(
-        default=None, description="A later value of the annotation. The writer has new keys for it, and its Job waits."
+        default=None,
+        description="A later value of the annotation. The archive writer already has new keys for this request, but its Job is waiting.",
     )
 
 
@@ -325,41 +331,47 @@ class TransitKeyVersion(Model):
     """A version of the root key in Vault or OpenBao."""
 
     version: int = Field(description="Its number.")
-    added_at: Timestamp = Field(description="When Sluice told of it. A backup of Vault from after this time has it.")
+    added_at: Timestamp = Field(description="When Sluice reported this version. Later backups of Vault contain it.")
     request: str | None = Field(
-        default=None, description=f"Value of the annotation `{ROTATE_ANNOTATION}`, if that was its cause."
+        default=None, description=f"Value of the `{ROTATE_ANNOTATION}` annotation, if it triggered this version."
     )
 
 
 class ArchiveStatus(Status):
-    """The archive in the bucket, and how far it has come."""
+    """The state of the archive in the bucket."""
 
     archive_id: str | None = Field(default=None, description="Id of the archive in the bucket.")
     timeline: int | None = Field(
-        default=None, description="Number of the timeline. Each restore or takeover begins a new one."
+        default=None,
+        description="Number of the archive generation, which is the period in which one Kafka cluster writes the archive. Each restore or takeover starts a new generation.",
     )
-    kafka_id: str | None = Field(default=None, description="Cluster id of the Kafka that this timeline follows.")
+    kafka_id: str | None = Field(
+        default=None, description="Id of the Kafka cluster that this archive generation is written from."
+    )
     last_commit: CommitMark | None = Field(
-        default=None, description="The newest commit that Sluice has seen. A bucket that lacks it is reported."
+        default=None,
+        description="The newest archive commit that Sluice has seen. Sluice reports damage if it disappears from the bucket.",
     )
     restore_point: Timestamp | None = Field(
-        default=None, description="Time of the newest restore point. A disaster would cost what came after it."
+        default=None,
+        description="Time of the newest restore point. If the cluster were lost, later records couldn't be restored.",
     )
     older_points: OlderPoints | None = Field(default=None, description="How far back restore points reach.")
     held_back: HeldBackPartitions | None = Field(
         default=None, description="Partitions of the newest restore point that end before an open transaction."
     )
-    topics: int | None = Field(default=None, description="Number of topics that are archived, with Sluice's own.")
+    topics: int | None = Field(default=None, description="Number of archived topics, including Sluice's own.")
     topic_names: list[str] = Field(
         default_factory=list,
-        description="Names of the archived topics, without Sluice's own. The list ends at 500 kB.",
+        description="Names of the archived topics, excluding Sluice's own. The list is truncated at 500 kB.",
     )
     own_topics: list[str] = Field(default_factory=list, description="Sluice's own topics that are archived.")
     internal_topics: list[str] = Field(
-        default_factory=list, description="Topics that `spec.topics` matches, but that are internal and so left out."
+        default_factory=list,
+        description="Topics that `spec.topics` matches, but that aren't archived because they are internal.",
     )
     root_key: str | None = Field(
-        default=None, description="Fingerprint or version of the root key that all keyrings are under."
+        default=None, description="Fingerprint or version of the root key that all keyrings are encrypted with."
     )
     rotated: str | None = Field(
         default=None, description=f"Last value of the annotation `{ROTATE_ANNOTATION}` that Sluice has carried out."
@@ -371,9 +383,11 @@ class ArchiveStatus(Status):
     checked_generation: int | None = Field(
         default=None, description="Generation of the spec with which the bucket has passed its test."
     )
-    writer_since: Timestamp | None = Field(default=None, description="When the writer got its credentials.")
+    writer_since: Timestamp | None = Field(
+        default=None, description="When the archive writer received its credentials."
+    )
     verification: VerificationStatus | None = Field(
-        default=None, description="The last verification. The condition `Verified` has its result."
+        default=None, description="The last verification. The `Verified` condition reports its result."
     )
     retention: ArchiveRetention | None = Field(default=None, description="The daily expiry.")
     cleaned_days: list[CleanedDays] = Field(
@@ -382,15 +396,17 @@ class ArchiveStatus(Status):
     locks: ArchiveLocks | None = Field(default=None, description="How far Sluice has extended the locks.")
     left_out_for_at_most: list[str] = Field(
         default_factory=list,
-        description="Topics that aren't archived, since `keep` would break their class's `atMost`.",
+        description="Topics that aren't archived, because `keep` would exceed the `atMost` of their retention class.",
     )
     beyond_at_most: list[str] = Field(
-        default_factory=list, description="Topics with archived records that stay longer than their class's `atMost`."
+        default_factory=list,
+        description="Topics whose archived records are kept for longer than the `atMost` of their retention class.",
     )
     erasures: ArchiveErasures | None = Field(default=None, description="The removal of erased records.")
     key_replacement: KeyReplacement | None = Field(default=None, description="The last replacement of keys.")
     rewriting: str | None = Field(
-        default=None, description="`erase` or `rekey`, while a Job writes records again. No pack is deleted meanwhile."
+        default=None,
+        description="`erase` or `rekey`, while a Job is rewriting records. No packs are deleted during that time.",
     )
 
 

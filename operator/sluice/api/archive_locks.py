@@ -8,9 +8,9 @@ from sluice.api.base import Model, Timestamp
 
 
 class LockRound(Model):
-    """An extension of all locks that is under way."""
+    """An extension of all locks that is in progress."""
 
-    last: int = Field(description="The number that it has reached.")
+    last: int = Field(description="The last object number that the extension has reached.")
     until: Timestamp = Field(description="The new end of the locks.")
 
 
@@ -19,25 +19,29 @@ class LockedRange(Model):
 
     last: int = Field(description="The last number that is locked.")
     until: Timestamp = Field(description="None of these locks ends earlier.")
-    round: LockRound | None = Field(default=None, description="The extension that is under way.")
+    round: LockRound | None = Field(default=None, description="The extension that is in progress.")
 
 
 class ArchiveLocks(Model):
     """The locks that Sluice has extended."""
 
-    bucket: str = Field(description="Where they are. A copy of the archive in another place has other locks.")
+    bucket: str = Field(
+        description="Location of the locked objects. A copy of the archive in another location has its own locks."
+    )
     amendments: LockedRange = Field(description="The locks of the amendments, which every record needs.")
     commits: LockedRange | None = Field(
-        default=None, description="The locks of commits that stay beyond `keep`, and of their packs."
+        default=None, description="The locks of commits that are kept beyond `keep`, and of their packs."
     )
-    topic_ids: list[str] = Field(default_factory=list, description="Ids of the topics for which they stay.")
-    listings: str | None = Field(default=None, description="Hash of what was written again of these topics.")
+    topic_ids: list[str] = Field(default_factory=list, description="Ids of the topics that these commits are kept for.")
+    listings: str | None = Field(default=None, description="Hash of the rewritten data of these topics.")
 
 
 class CleanedDays(Model):
-    """Expired days of which Sluice has deleted all packs that it may."""
+    """Expired days for which Sluice has deleted all packs that can be deleted."""
 
     first_day: str = Field(description="The first of these days.")
     last_day: str = Field(description="The last of these days.")
-    cause: str = Field(description="Hash of what keeps their other packs. When it changes, Sluice reads them again.")
-    locked_until: Timestamp | None = Field(default=None, description="The end of a lock that keeps some of them.")
+    cause: str = Field(
+        description="Hash of the reasons why the remaining packs are kept. When it changes, Sluice checks these days again."
+    )
+    locked_until: Timestamp | None = Field(default=None, description="When a lock on some of the remaining packs ends.")

@@ -11,7 +11,7 @@ from sluice.archive.store import DAY_MS, OLDEST_VERSION, ObjectStore, read_clock
 
 _URL_SECONDS = 600
 _SIGNING_NEEDS = {
-    "s3": "Check that the bucket's policy and any proxy before it allow signed URLs",
+    "s3": "Check that the bucket's policy, and any proxy in front of the bucket, allow signed URLs",
     "az": "Give the operator's identity the role Storage Blob Delegator on the storage account",
     "gs": "Let the operator act as a Google service account that has iam.serviceAccounts.signBlob on itself",
 }
@@ -26,8 +26,8 @@ async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> str:
     others = [name for name in await store.list("", limit=1000) if not name.startswith("checks/")]
     if await read_identity(store) is None and others:
         raise ForeignBucketError(
-            f"{store.url} has objects, such as {others[0]}, but no {IDENTITY_NAME}. Choose an empty prefix. "
-            f"If these objects are an archive, put its {IDENTITY_NAME} back from a copy of the bucket"
+            f"{store.url} contains objects, such as {others[0]}, but no {IDENTITY_NAME}. Choose an empty prefix. If"
+            f" these objects belong to an archive, put its {IDENTITY_NAME} back from a copy of the bucket"
         )
     day = (read_clock_ms() if now_ms is None else now_ms) // DAY_MS
     name = f"checks/{day}-{store.lock.mode.lower() if store.lock else 'unlocked'}"
@@ -35,13 +35,13 @@ async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> str:
         await store.create(name, secrets.token_bytes(16))
     if store.lock and await store.locked_until(name) is None:
         raise BucketRefusedError(
-            f"{store.url} stored {name} without its lock. Use a bucket with Object Lock, or remove lock"
+            f"{store.url} stored {name} without an object lock. Use a bucket with Object Lock, or remove spec.lock"
         )
     with suppress(NameTakenError):
         await store.create(name, secrets.token_bytes(16))
         raise BucketRefusedError(
-            f"{store.url} ignores If-None-Match and overwrites objects, so two writers could damage the archive. "
-            "Upgrade the store, or use one with conditional writes"
+            f"{store.url} ignores If-None-Match and overwrites objects, so two archive writers could damage the"
+            " archive. Upgrade the storage service, or use one that supports conditional writes"
         )
     return name
 
@@ -58,18 +58,20 @@ async def check_reading(store: ObjectStore, name: str) -> bytes:
 
 async def check_signed_url(store: ObjectStore, name: str, data: bytes) -> None:
     """Sign a URL for the first version of an object that has ``data``, and read by it as a replay's worker does."""
-    failed, remedy = "replays from the archive would fail, since", _SIGNING_NEEDS.get(store.url[:2], "")
+    failed, remedy = "replays from the archive would fail, because", _SIGNING_NEEDS.get(store.url[:2], "")
     try:
         url = await store.sign(name, OLDEST_VERSION, _URL_SECONDS)
     except BucketRefusedError as error:
-        raise BucketRefusedError(f"{failed} Sluice can't sign URLs. {remedy}. The answer was: {error}") from None
+        raise BucketRefusedError(f"{failed} Sluice can't sign URLs. {remedy}. The error was: {error}") from None
     reader = store.open_signed_reader()
     try:
         is_same = await reader.read(url, 0, len(data)) == data
     except (BucketRefusedError, DamagedArchiveError) as error:
         cause = str(error).partition(". ")[0]  # The rest is advice for a worker's URL.
-        raise BucketRefusedError(f"{failed} a URL that Sluice has just signed fails: {cause}. {remedy}") from None
+        raise BucketRefusedError(
+            f"{failed} a URL that Sluice has just signed doesn't work: {cause}. {remedy}"
+        ) from None
     finally:
         await reader.close()
     if not is_same:
-        raise BucketRefusedError(f"{failed} a signed URL of {name} in {store.url} gives other bytes. {remedy}")
+        raise BucketRefusedError(f"{failed} a signed URL for {name} in {store.url} returns the wrong content. {remedy}")

@@ -147,7 +147,7 @@ class Catalog:
             if amendment in (*have.timelines, *have.erased, *have.replaced, have.expiry):
                 return
             if isinstance(amendment, NewTimeline) and any(t.number >= amendment.number for t in have.timelines):
-                raise NameTakenError(f"another cluster has begun timeline {amendment.number} of the archive")
+                raise NameTakenError(f"another cluster has already started archive generation {amendment.number}")
             if (
                 isinstance(amendment, ArchiveExpiry)
                 and max((amendment.first_commit, *amendment.kept.values())) > newest
@@ -379,7 +379,10 @@ class Catalog:
     def _last(self, as_of: int | None) -> int:
         newest = self.head.number if self.head else 0
         if as_of is not None and as_of > newest:
-            raise ArchiveError(f"the archive has no commit {as_of}, but ends with commit {newest}; verify the archive")
+            raise ArchiveError(
+                f"archive commit {as_of} doesn't exist, because the archive ends with commit {newest}; verify the"
+                " archive"
+            )
         return newest if as_of is None else as_of
 
     async def _add_up(self, as_of: int | None) -> CommitSummary:

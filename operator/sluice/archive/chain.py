@@ -65,7 +65,8 @@ def digest_of(data: bytes) -> str:
 def refuse_broken_link(name: str) -> DamagedArchiveError:
     """The error for a link whose hash isn't that of the object before it."""
     return DamagedArchiveError(
-        f"the object {name} doesn't follow the one before it, so one of the two was replaced; {RESTORE_OBJECT}"
+        f"the object {name} doesn't match the hash of the previous object, so one of the two was replaced;"
+        f" {RESTORE_OBJECT}"
     )
 
 
@@ -133,8 +134,8 @@ async def _fetch_head(
     name = f"{folder}/{last:020}"
     if (data := await _fetch_last(objects, name)) is None:
         raise DamagedArchiveError(
-            f"the archive's {folder} were cut off: the object {name} existed, and is gone with all after it; "
-            "copy them back from earlier versions or a replica of the bucket"
+            f"the archive's newest {folder} are missing: the object {name} existed before, but it and all later"
+            " objects have been deleted; copy them back from earlier versions or a replica of the bucket"
         )
     return last, data
 
@@ -275,5 +276,5 @@ class CommitChain:
         document = self.objects.open(name, data)
         with parsing(name):
             if document["number"] != number:
-                raise ValueError("it has another number than its name")
+                raise ValueError("its number doesn't match its name")
             return decode_commit(document, digest_of(data), wanted, with_positions=with_positions)

@@ -88,7 +88,8 @@ class ChunkWalk:
                 yield found
             if cursors and before == {place: cursor.offset for place, cursor in cursors.items()}:
                 raise DamagedArchiveError(
-                    f"commits {first} to {last} lack chunks that their summaries name; verify the archive"
+                    f"archive commits {first} to {last} are missing records that their summaries list; verify the"
+                    " archive"
                 )
 
     def _has_next(self, summary: CommitSummary) -> bool:

@@ -18,7 +18,7 @@ def build_settings(address: BucketAddress) -> dict[str, str]:
     """The configuration of the address's store in obstore. Raises ``ValueError`` for a wrong endpoint."""
     cloud = address.location.cloud
     if address.region and cloud != "S3":
-        raise BucketRefusedError(f"region is for S3, and the bucket is in {cloud}. Remove region")
+        raise BucketRefusedError(f"a region can only be set for S3, but the bucket is in {cloud}. Remove region")
     settings = {"S3": _build_for_s3, "Azure": _build_for_azure, "GCS": _build_for_gcs}[cloud](address)
     return {name: value for name, value in settings.items() if value}
 
@@ -29,7 +29,7 @@ def _find(keys: Mapping[str, str], *names: str) -> str:
 
 def _require(address: BucketAddress, found: object, needed: str) -> None:
     if not found and not address.ambient_identity:
-        raise BucketRefusedError(f"the credentials for the bucket are incomplete. Give its Secret {needed}")
+        raise BucketRefusedError(f"the credentials for the bucket are incomplete. The Secret must contain {needed}")
 
 
 def _build_for_s3(address: BucketAddress) -> dict[str, str]:
@@ -38,12 +38,14 @@ def _build_for_s3(address: BucketAddress) -> dict[str, str]:
     token = _find(keys, "AWS_SESSION_TOKEN")
     _require(address, key_id and secret, "the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
     if not all("!" <= character <= "~" for character in key_id + token):
-        raise BucketRefusedError("AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN has a space or a line break. Remove it")
+        raise BucketRefusedError("AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN contains a space or a line break. Remove it")
     endpoint = address.endpoint or _find(keys, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
     regions = {**os.environ, **keys} if address.ambient_identity else keys
     region = address.region or address.location.region or _find(regions, "AWS_REGION", "AWS_DEFAULT_REGION")
     if not re.fullmatch(r"[A-Za-z0-9-]*", region):
-        raise BucketRefusedError("the region has a space or another sign. Set it to a code such as eu-west-1")
+        raise BucketRefusedError(
+            "the region contains a space or another invalid character. Set it to a code such as eu-west-1"
+        )
     return {
         "access_key_id": key_id,
         "secret_access_key": secret,
@@ -68,8 +70,8 @@ def _build_for_azure(address: BucketAddress) -> dict[str, str]:
         account = urlsplit(parse_endpoint(address.endpoint or "")).netloc.partition(".")[0]
     if not account:
         raise BucketRefusedError(
-            "the storage account isn't named. Set endpoint to https://ACCOUNT.blob.core.windows.net, "
-            "or give the Secret the key AZURE_STORAGE_ACCOUNT"
+            "no Azure storage account is specified. Set endpoint to https://ACCOUNT.blob.core.windows.net, or add the"
+            " key AZURE_STORAGE_ACCOUNT to the Secret"
         )
     login = {"account_key": _find(keys, "AZURE_STORAGE_KEY", "AZURE_STORAGE_ACCOUNT_KEY", "AccountKey")}
     if not login["account_key"]:

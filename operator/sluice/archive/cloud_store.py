@@ -50,32 +50,34 @@ _PRESENT_FOR_MS = 300_000
 """Time for which a version is taken to exist. A bucket that is put back from a copy has other versions."""
 _NO_VERSIONS = ("NotImplemented",)
 _REFUSALS = {
-    r"NoSuchBucket|ContainerNotFound|bucket does not exist": "its bucket doesn't exist. Create it, or correct the URL",
+    r"NoSuchBucket|ContainerNotFound|bucket does not exist": "the bucket doesn't exist. Create it, or correct the URL",
     r"Quota\w*Exceeded|StorageFull|InsufficientStorage|507 Insufficient|No writable volumes": (
-        "it is full. Raise its quota, or add space"
+        "the storage is full. Increase its quota, or add space"
     ),
     r"(?i:object ?lock ?configuration)": (
-        "its bucket has no Object Lock. Enable versioning and Object Lock, or remove lock"
+        "the bucket doesn't have Object Lock enabled. Enable versioning and Object Lock, or remove spec.lock"
     ),
     r"PermanentRedirect|AuthorizationHeaderMalformed|redirect without LOCATION": (
-        "its bucket is in another region. Set region to the bucket's"
+        "the bucket is in another region. Set region to the bucket's region"
     ),
     r"InvalidObjectState|BlobArchived": (
         "the object is in offline storage. Bring the prefix back online, and remove the lifecycle rule"
     ),
-    r"RequestTimeTooSkewed": "its clock and this machine's differ. Correct the clocks",
+    r"RequestTimeTooSkewed": "the clocks of the storage service and of this machine differ. Correct the wrong clock",
     r"InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|AuthenticationFailed|code: 401": (
-        "it refuses the credentials. Correct or renew them"
+        "the storage service rejects the credentials. Correct or renew them"
     ),
     r"AccessDenied|code: 403|403 Forbidden": (
-        "it denies access. Check the credentials, and give them this right on the prefix, the right to list the "
-        "bucket, and the use of its KMS key if it has one"
+        "access is denied. Check the credentials, and give them permission for this operation on the prefix,"
+        " permission to list the bucket, and permission to use the bucket's KMS key if it has one"
     ),
     r"InvalidCertificate|invalid peer certificate|CERTIFICATE_VERIFY_FAILED": (
-        "its certificate isn't trusted. Check the endpoint's name, and set the store's CA"
+        "the server's certificate isn't trusted. Check the endpoint's host name, and configure the CA of the storage"
+        " service"
     ),
     r"NoCredentialsError|Error performing token request": (
-        "no identity was obtained. Check the credentials, or the ServiceAccount's binding to a cloud identity"
+        "no cloud identity could be obtained. Check the credentials, or the ServiceAccount's binding to a cloud"
+        " identity"
     ),
 }
 
@@ -84,7 +86,7 @@ def open_cloud_store(address: BucketAddress, lock: BucketLock | None, clock: Cal
     """The store for an address."""
     cloud = address.location.cloud
     if lock and cloud != "S3":
-        raise BucketRefusedError(f"Sluice locks objects only in S3, and the bucket is in {cloud}. Remove lock")
+        raise BucketRefusedError(f"Sluice can lock objects only in S3, but the bucket is in {cloud}. Remove spec.lock")
     try:
         if address.ca:
             build_tls_context(address.ca)
@@ -126,7 +128,7 @@ class CloudStore:
     def explain_failure(self, action: str, text: str) -> ArchiveError:
         """The error for a library's text, of which only the status and the store's code are quoted."""
         endpoint = self.settings.get("endpoint", self._server) if self._location.cloud == "S3" else self._server
-        failed = f"{self.url} at {endpoint} can't {action}"
+        failed = f"Sluice can't {action} in {self.url} at {endpoint}"
         for known in (self._root, self._location.bucket):  # Users choose these, so they may look like a code.
             text = text.replace(f"/{known}", "/") if known else text
         for pattern, cause in _REFUSALS.items():
@@ -134,17 +136,24 @@ class CloudStore:
                 return BucketRefusedError(f"{failed}: {cause}")
         status, code = re.search(r"status code: (\d{3})", text), re.search(r"<Code>(\w{1,60})</Code>", text)
         if status is None:
-            return BucketUnreachableError(f"{failed}: it doesn't answer as a store. Check the endpoint and the network")
-        answer = f"{failed}: it answers HTTP {status[1]}{f' ({code[1]})' if code else ''}"
+            return BucketUnreachableError(
+                f"{failed}: the endpoint didn't return a valid response. Check the endpoint and the network"
+            )
+        answer = f"{failed}: the storage service returned HTTP {status[1]}{f' ({code[1]})' if code else ''}"
         if self.lock and action.startswith("write") and code and code[1] == "InvalidRequest":
-            return BucketRefusedError(f"{answer}. Enable versioning and Object Lock for the bucket, or remove lock")
+            return BucketRefusedError(
+                f"{answer}. Enable versioning and Object Lock for the bucket, or remove spec.lock"
+            )
         passing = status[1] in ("408", "409", "429") or (code and code[1] in ("BadDigest", "RequestTimeout"))
         if passing or (status[1] >= "500" and status[1] != "501"):
-            return BucketUnreachableError(f"{answer}. Check the store's health and its free space")
+            return BucketUnreachableError(f"{answer}. Check the health and the free space of the storage service")
         if endpoint.endswith(f"/{self._location.bucket}") and endpoint != self._server:
-            return BucketRefusedError(f"{answer}. Remove the bucket's name from the endpoint: the URL has it already")
+            return BucketRefusedError(
+                f"{answer}. Remove the bucket's name from the endpoint, because the URL already includes it"
+            )
         return BucketRefusedError(
-            f"{answer}. Check that the endpoint is the store's API, and that it has conditional writes and checksums"
+            f"{answer}. Check that the endpoint is the API of the storage service, and that the service supports"
+            " conditional writes and checksums"
         )
 
     @contextmanager
@@ -227,7 +236,7 @@ class CloudStore:
         """The names in a folder and below."""
         names: list[str] = []
         offset = self._root + after if after else None
-        with self._explaining("list its objects"):
+        with self._explaining("list objects"):
             async for page in self.client.list((self._root + prefix).strip("/") or None, offset=offset):
                 # Some stores also list the offset itself, and consoles create an object for a folder.
                 names += [name for found in page if (name := found["path"][len(self._root) :]) > (after or "")]

@@ -24,13 +24,15 @@ _GETS_AT_ONCE: Final = 16
 def explain_lost_commit(error: DamagedArchiveError, last_lost: int | None = None) -> DamagedArchiveError:
     """The error for a commit that no summary stands in for. A restore point follows the commit ``last_lost``."""
     later = last_lost and (
-        f"To restore or read only what was archived later, name {commit_name(last_lost)} in"
-        " spec.restoreFrom.allowMissing or --allow-missing. That is enough if the lost commits are older than keep. "
+        f"To restore or read only the records that were archived after the loss, add {commit_name(last_lost)} to"
+        " spec.restoreFrom.allowMissing or --allow-missing. This is sufficient if the lost commits are older than"
+        " spec.keep. "
     )
     return DamagedArchiveError(
-        f"{error}. If no copy has it, the archive can't be read as a whole. {later or ''}To get only what was archived"
-        " before it, copy the prefix to another one, without the commits and summaries from that number on, and apply"
-        " the Archive again with that URL. The copy lacks all that was archived later, so keep the original"
+        f"{error}. If you have no copy of the object, the archive can only be read in part. {later or ''}To use only"
+        " the records that were archived before the loss, copy the prefix to a new prefix without the commits and"
+        " summaries from that number onward, and apply the Archive again with the new URL. The copy won't contain"
+        " anything that was archived later, so keep the original"
     )
 
 

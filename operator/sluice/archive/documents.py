@@ -52,7 +52,7 @@ def number_rows(rows: object) -> list[list[int]]:
     """The rows, which must contain only whole numbers."""
     checked = require_type(list, rows)
     if not {list}.issuperset(map(type, checked)) or not {int}.issuperset(map(type, chain.from_iterable(checked))):
-        raise TypeError("a row has something else than whole numbers")
+        raise TypeError("a row contains a value that isn't an integer")
     return checked
 
 

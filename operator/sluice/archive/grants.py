@@ -120,8 +120,8 @@ class ArchiveGrant:
             if value["format"] == _FORMAT:
                 return cls._read(value)
         except (cramjam.DecompressionError, ValueError, TypeError, LookupError):
-            raise ValueError("the grant is malformed") from None
-        raise ValueError("the grant was written by another release of Sluice")
+            raise ValueError("its access grant is malformed") from None
+        raise ValueError("its access grant was written by another release of Sluice")
 
     @classmethod
     def _read(cls, value: Mapping[str, Any]) -> ArchiveGrant:
@@ -220,7 +220,7 @@ async def build_grant(
         if len(in_turns) <= 1:
             raise GrantTooLargeError(
                 f"the workers' Secret has no room for {format_count(len(ranges), 'partition')} with"
-                f" {format_count(len(erased), 'erased key')}. Read fewer topics or partitions at once"
+                f" {format_count(len(erased), 'erased key')}. Read fewer topics or partitions in one replay"
             )
         del in_turns[len(in_turns) * 2 // 3 :]
         await asyncio.sleep(0)
@@ -240,9 +240,9 @@ async def require_one_grant(repository: ArchiveRepository, ranges: Mapping[Parti
 
 def _refuse_whole_range() -> GrantTooLargeError:
     return GrantTooLargeError(
-        "the workers have to scan the whole range before they copy, but it is spread over more of the archive than"
-        " they can be granted at once. Choose a shorter range or fewer partitions. Or copy the range into a topic"
-        " first, and replay from that topic"
+        "the workers have to scan the whole range before they copy it, but the range is spread over more objects than"
+        " they can be given access to at one time. Choose a shorter range or fewer partitions. Or copy the range into"
+        " a topic first, and replay from that topic"
     )
 
 

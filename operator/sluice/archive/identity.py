@@ -33,14 +33,14 @@ async def read_identity(store: ObjectStore) -> ArchiveIdentity | None:
     match stored:
         case {"kind": "SluiceArchive", "format": int(version)} if version > FORMAT_VERSION:
             raise NewerFormatError(
-                f"the archive in {store.url} has format {version}, and this release of Sluice reads "
-                f"format {FORMAT_VERSION}. Upgrade Sluice"
+                f"the archive in {store.url} uses format {version}, but this release of Sluice only reads format"
+                f" {FORMAT_VERSION}. Upgrade Sluice"
             )
         case {"kind": "SluiceArchive", "format": 1, "id": str(found)} if re.fullmatch("[0-9a-f]{32}", found):
             return ArchiveIdentity(found)
     raise ForeignBucketError(
-        f"{IDENTITY_NAME} in {store.url} is damaged, or isn't Sluice's. "
-        "Put it back from a copy of the bucket, or choose an empty prefix"
+        f"{IDENTITY_NAME} in {store.url} is damaged, or wasn't written by Sluice. Put it back from a copy of the"
+        " bucket, or choose an empty prefix"
     )
 
 

@@ -98,9 +98,9 @@ class Keyrings:
                     months = (await self._read_index()).months
                     has_expired = month not in months and month < max(months, default="")
                     raise ArchiveKeyError(
-                        f"the key of topic id {key_id.topic_id} for {key_id.day} "
+                        f"the encryption key of topic id {key_id.topic_id} for {key_id.day} "
                         + (
-                            "was destroyed, since its records expired or were written again. Plan the reading again"
+                            "was destroyed, because its records expired or were rewritten. Start reading again"
                             if has_expired or ring.has_dropped(key_id)
                             else f"is missing. Put keys/{month} back from a copy of the bucket"
                         )
@@ -279,7 +279,10 @@ class Keyrings:
         months = _group_by_month(least)
         index = await self._read_index()
         if expired := index.expired.intersection(months):
-            raise ArchiveKeyError(f"the keys of {min(expired)} have expired, so it gets no new ones. Correct the clock")
+            raise ArchiveKeyError(
+                f"the encryption keys for {min(expired)} have expired, so no new keys can be created for that month."
+                " Correct the clock"
+            )
         if not months.keys() <= index.months:
             await self._change(INDEX, lambda ring: replace(ring, months=ring.months.union(months)))
         found: dict[KeyId, bytes] = {}
@@ -317,16 +320,17 @@ class Keyrings:
                 data = json.dumps({**wrapped._asdict(), "sealed": sealed}).encode()
                 await self._store.create(name, data, locked_until=until)
         raise BucketUnreachableError(
-            f"keys/{folder} in {self._store.url} keeps changing, or is listed late. "
-            "Check that only one Archive writes there, and that the store lists new objects at once"
+            f"keys/{folder} in {self._store.url} keeps changing, or its listing is out of date. Check that only one"
+            " Archive writes to this prefix, and that the storage service lists new objects immediately"
         )
 
     async def _refuse_former_root_key(self) -> None:
         """A Job from before a rotation must not bring a keyring back under a key that the user is about to remove."""
         if (root := (await self._read(INDEX)).wrapped.root) not in ("", self.root_key.name):
             raise ArchiveKeyError(
-                f"the archive's root key is {root} now, so no keyring is written under {self.root_key.name}. Check that"
-                " all Archives of this bucket have the same encryption.confirmedCopy"
+                f"the archive's root key has changed to {root}, so Sluice doesn't write keyrings with the key"
+                f" {self.root_key.name}. Check that all Archives for this bucket have the same"
+                " encryption.confirmedCopy"
             )
 
     def _compute_lock_end(self, ring: Keyring) -> int:

@@ -18,10 +18,10 @@ from sluice.archive.store import ObjectStore
 _NUMBERED: Final = re.compile(r"keys/[\w-]+/\d{10}|(commits|amendments|summaries/\d)/\d{20}", re.ASCII)
 _READING: Final = frozenset(("url", "ca", "lock", "get_range", "sign", "open_signed_reader", "locked_until"))
 _LOSSES: Final = {
-    "keys": "if it was real, its new keys are missing",
-    "commits": "if it was real, its records and its restore point are missing",
-    "amendments": "if it was real, erased or expired records may come back",
-    "summaries": "if it was real, the newest commits are lost",
+    "keys": "if the object was genuine, the encryption keys that it added are missing",
+    "commits": "if the object was genuine, its records and its restore point are missing",
+    "amendments": "if the object was genuine, erased or expired records may reappear",
+    "summaries": "if the object was genuine, the newest archive commits are lost",
 }
 
 
@@ -32,16 +32,16 @@ def select_numbered(names: Iterable[str]) -> frozenset[str]:
 
 def describe_left_out(name: str) -> str:
     """The warning of a reader that has left out an object."""
-    return f"the object {name} doesn't decrypt, and was left out: {_LOSSES[name.partition('/')[0]]}"
+    return f"the object {name} can't be decrypted and was skipped; {_LOSSES[name.partition('/')[0]]}"
 
 
 def add_ways_out(error: ArchiveError, name: str) -> None:
     """Make ``error`` say how to go on without the object ``name``, which keeps the archive from being opened."""
     error.blocking_object = name
     error.args = (
-        f"{error}. If there is no copy, or somebody else has added {name}, move it out of the prefix; if it is locked,"
-        " copy the prefix without it, and set spec.storage.url to the copy. Restores and archive read can also do"
-        " without it: name it in spec.restoreFrom.allowMissing or --allow-missing. But"
+        f"{error}. If you have no copy, or if someone else added {name}, move the object out of the prefix. If the"
+        " object is locked, copy the prefix without it, and set spec.storage.url to the copy. To skip the object in a"
+        " restore or in archive read, add its name to spec.restoreFrom.allowMissing or --allow-missing. However,"
         f" {_LOSSES[name.partition('/')[0]]}",
     )
 

@@ -77,7 +77,10 @@ class ListingReader:
                 if (
                     replaced := _exchange(chunks, {replacement.key}, await self._list(replacement.listing, commit))
                 ) is None:
-                    message = f"the object {replacement.listing} lacks chunks of commit {commit}; {RESTORE_OBJECT}"
+                    message = (
+                        f"the object {replacement.listing} is missing chunks of archive commit {commit};"
+                        f" {RESTORE_OBJECT}"
+                    )
                     raise DamagedArchiveError(message, replacement.listing)
                 chunks = replaced
         return chunks

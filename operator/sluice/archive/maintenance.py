@@ -32,7 +32,10 @@ async def _verify(repository: ArchiveRepository, arguments: Mapping[str, Any], p
         try:
             await _record_damage(repository, found)
         except (BucketRefusedError, DamagedArchiveError) as error:
-            writes, repairs = False, f"Sluice can't record this in the archive, so it repairs nothing: {error}"
+            writes, repairs = (
+                False,
+                f"Sluice can't record the damage in the archive, so it can't repair the records: {error}",
+            )
     only_records = writes and found.has_only_damaged and bool(found.damaged)
     return {**describe_verification(found), "repairs": repairs[:_LONGEST_REPAIRS], "onlyRecords": only_records}
 
@@ -48,7 +51,7 @@ def describe_verification(found: ArchiveVerification) -> Mapping[str, Any]:
     """Whether the archive is ``sound``, and a short ``message``."""
     if not found.findings:
         read = f"{format_count(found.commits, 'commit')} with {format_count(found.records, 'record')}"
-        return {"sound": True, "message": f"decrypted and checked {read} in {format_bytes(found.size)}"}
+        return {"sound": True, "message": f"decrypted and checked {read} ({format_bytes(found.size)})"}
     listed = join_some([str(finding)[:_LONGEST_FINDING] for finding in found.findings], 3)
     number = format_count(len(found.findings) + found.unlisted, "defect")
     return {"sound": False, "message": f"the archive has {number}: {listed}"}
@@ -61,7 +64,7 @@ async def run_task(repository: ArchiveRepository, work: Mapping[str, Any], progr
     """Run the task that the operator describes in ``work``. Raises `ArchiveError`."""
     if repository.identity.archive_id != work["archiveId"]:
         raise ForeignBucketError(
-            f"{repository.store.url} has archive {repository.identity.archive_id} instead of {work['archiveId']}."
-            " Check that the credentials of the operator and of the pods lead to the same bucket"
+            f"{repository.store.url} contains archive {repository.identity.archive_id} instead of {work['archiveId']}."
+            " Check that the operator's credentials and the pods' credentials access the same bucket"
         )
     return await TASKS[work["task"]](repository, work["arguments"], progress)

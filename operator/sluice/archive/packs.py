@@ -109,7 +109,7 @@ class PackOpener:
                 pass  # the same error as for a wrong size
         name = self._pack.name
         raise DamagedArchiveError(
-            f"the object {name} was changed where it has {describe_chunk(chunk)}; {RESTORE_OBJECT}", name
+            f"the object {name} was changed in the part that contains {describe_chunk(chunk)}; {RESTORE_OBJECT}", name
         )
 
     def _add_cipher(self, chunk: Chunk) -> tuple[AESGCM, bytes]:

@@ -54,7 +54,8 @@ class ArchiveRepository:
         """
         if (identity := await read_identity(store)) is None:
             raise ForeignBucketError(
-                f"{store.url} has no archive, since {IDENTITY_NAME} is missing; check the URL and its prefix"
+                f"{store.url} doesn't contain an archive, because {IDENTITY_NAME} is missing; check the URL and its"
+                " prefix"
             )
         repository = cls(identity, store, Keyrings(store, identity.archive_id, root_key, clock))
         if named := select_numbered(damaged):
@@ -76,7 +77,10 @@ class ArchiveRepository:
     def describe_losses(self) -> list[str]:
         """A warning for each part that it was opened without."""
         last = self.catalog.last_given_up
-        given_up = f"some commits are lost, so all records in the commits up to {commit_name(last)} count as expired"
+        given_up = (
+            f"some archive commits are lost, so all records in the commits up to {commit_name(last)} are treated as"
+            " expired"
+        )
         return [*map(describe_left_out, self.left_out), *([given_up] if last else [])]
 
     def without(self, *names: str) -> ArchiveRepository:

@@ -123,8 +123,8 @@ def _remove_records(chunk: Chunk, data: memoryview, erased: tuple[ErasedKey, ...
         return remove_erased(data, chunk.place, erased, found), found
     except CorruptBatchError as error:
         raise DamagedArchiveError(
-            f"{describe_chunk(chunk)} can't be read ({error}), so it is unknown whether they have an erased key. They"
-            " go when they expire"
+            f"{describe_chunk(chunk)} can't be read ({error}), so Sluice can't check them for erased keys. These"
+            " records are deleted when they expire"
         ) from error
 
 

@@ -92,8 +92,8 @@ class SecretRootKey:
         for entry, value in sorted(data.items()):
             if (key := parse_root_key(value)) is None:
                 raise ArchiveKeyError(
-                    f"the root key in {entry!r} isn't 32 random bytes as base64, as hex or raw, and a passphrase "
-                    f"could be guessed. Create a key with `{MAKE_KEY}`"
+                    f"the root key in {entry!r} must be 32 random bytes in base64, hex or raw form. A passphrase isn't"
+                    f" accepted, because it could be guessed. Create a key with `{MAKE_KEY}`"
                 )
             self.fingerprints[entry] = compute_fingerprint(key)
             self._keys[self.fingerprints[entry]] = key
@@ -105,12 +105,12 @@ class SecretRootKey:
         """Raise ``ArchiveKeyError`` unless the user has confirmed a copy of one of the keys."""
         if self.name not in self._keys:
             choices = " or ".join(f'"{found}" (for {entry})' for entry, found in self.fingerprints.items())
-            cause = "no copy of the root key is confirmed"
+            cause = "you haven't confirmed that you have a copy of the root key"
             if self.name:
-                cause = f"encryption.confirmedCopy is the fingerprint of no key in the Secret. So {cause}"
+                cause = f"encryption.confirmedCopy doesn't match the fingerprint of any key in the Secret, so {cause}"
             raise ArchiveKeyError(
-                f"{cause}, and the archive is lost without that key. "
-                f"Store a copy outside this Kubernetes, then set encryption.confirmedCopy to {choices}"
+                f"{cause}. Without this key, the archive can't be decrypted. Store a copy outside this Kubernetes"
+                f" cluster, then set encryption.confirmedCopy to {choices}"
             )
 
     async def create(self, archive_id: str) -> None:
@@ -125,14 +125,19 @@ class SecretRootKey:
     async def unwrap(self, archive_id: str, wrapped: WrappedKey) -> bytes:
         """Decrypt a data key with the key that wrapped it."""
         if wrapped.root == TRANSIT:
-            raise ArchiveKeyError("the archive's root key is in Vault or OpenBao. Name that server, not a Secret")
+            raise ArchiveKeyError(
+                "the archive's root key is stored in Vault or OpenBao. Specify that server instead of a Secret"
+            )
         if wrapped.root not in self._keys:
             raise ArchiveKeyError(
-                f"the archive needs the root key with the fingerprint {wrapped.root}, but got "
-                f"{', '.join(self._keys)}. Add that key from your copy; nothing else opens the archive"
+                f"the archive needs the root key with the fingerprint {wrapped.root}, but Sluice was given"
+                f" {', '.join(self._keys)}. Add the required key from your backup, because no other key can decrypt"
+                " the archive"
             )
         if (key := decrypt_text(self._keys[wrapped.root], wrapped.text, archive_id)) is None:
-            raise ArchiveKeyError("a keyring is damaged, or another archive's. Put it back from a copy of the bucket")
+            raise ArchiveKeyError(
+                "a keyring is damaged, or belongs to another archive. Put it back from a copy of the bucket"
+            )
         return key
 
     async def read_newest_version(self, archive_id: str) -> int:
@@ -187,10 +192,10 @@ class VaultRootKey:
             self._url = parse_endpoint(address.url).removesuffix("/v1")
             self._tls = build_tls_context(address.ca)
         except ValueError as error:
-            raise ArchiveKeyError(f"the key manager can't be used: {error}") from None
-        self._title = f"the key manager at {self._url}"
+            raise ArchiveKeyError(f"Vault can't be used: {error}") from None
+        self._title = f"Vault at {self._url}"
         if not re.fullmatch("[!-~]+", self._token):
-            raise ArchiveKeyError("the key manager needs credentials. Give it a token, without spaces")
+            raise ArchiveKeyError("the token for Vault is missing or invalid. Provide a token that contains no spaces")
 
     async def create(self, archive_id: str) -> None:
         """Create the transit key, unless it exists."""
@@ -201,8 +206,8 @@ class VaultRootKey:
         state = await self._call("keys", archive_id)  # Encrypting would silently create a key that was lost.
         if state["latest_version"] < version:
             raise ArchiveKeyError(
-                f"{self._title} lacks version {version} of the root key. Name its active server, or restore a later "
-                "backup of it"
+                f"{self._title} doesn't have version {version} of the root key. Use the address of the active Vault"
+                " server, or restore a newer backup of Vault"
             )
         allowed = version and max(version, state["min_encryption_version"], state["min_decryption_version"])
         request = {"plaintext": base64.b64encode(key).decode(), "key_version": allowed}
@@ -213,7 +218,7 @@ class VaultRootKey:
         """Decrypt a data key."""
         if wrapped.root != TRANSIT:
             raise ArchiveKeyError(
-                f"the archive's root key isn't in a key manager. Name the Secret with the key {wrapped.root}"
+                f"the archive's root key isn't stored in Vault. Specify the Secret that contains the key {wrapped.root}"
             )
         return base64.b64decode((await self._call("decrypt", archive_id, {"ciphertext": wrapped.text}))["plaintext"])
 
@@ -242,13 +247,13 @@ class VaultRootKey:
             return answer.get("data")
         if status == 403:
             raise ArchiveKeyError(
-                f"{self._title} denies {path}. Renew the token, allow this path in its policy, or correct the transit "
-                "engine's mount"
+                f"{self._title} denies access to {path}. Renew the token, allow this path in the token's policy, or"
+                " correct the transit engine's mount"
             )
         cause = " ".join(" ".join(answer.get("errors") or [f"HTTP {status}"]).split())[:200].rstrip(".")
         raise ArchiveKeyError(
-            f"{self._title} refuses {path}: {cause}. Check the address, the namespace, the transit engine's mount "
-            "and the key's prefix. If the key was deleted, restore it from the key manager's backup"
+            f"{self._title} rejects the request for {path}: {cause}. Check the address, the namespace, the transit"
+            " engine's mount and the key's prefix. If the key was deleted, restore it from a backup of Vault"
         )
 
     async def _send(self, path: str, body: object) -> tuple[int, dict[str, Any]]:
@@ -273,12 +278,12 @@ class VaultRootKey:
         except HttpRequestError as error:
             if error.failure in (HttpFailure.CERTIFICATE, HttpFailure.TLS):
                 raise ArchiveKeyError(
-                    f"TLS with {self._title} failed. Check the address, and set the server's CA"
+                    f"the TLS connection to {self._title} failed. Check the address, and configure the server's CA"
                 ) from None
             if error.failure is HttpFailure.PROXY:
                 raise KeyManagerUnreachableError(f"{self._title} can't be reached: {error}") from None
             raise KeyManagerUnreachableError(
-                f"{self._title} doesn't answer. Check the address and the network"
+                f"{self._title} isn't responding. Check the address and the network"
             ) from None
         except ResponseTooLargeError as error:
             if error.status == 200:
@@ -289,7 +294,8 @@ class VaultRootKey:
             status, data = error.status, b""  # a large error page, for which the status is the better explanation
         if status >= 500 or status in (307, 412, 429):
             raise KeyManagerUnreachableError(
-                f"{self._title} is sealed, on standby or failing (HTTP {status}). Unseal it, or name the active server"
+                f"{self._title} is sealed, on standby or failing (HTTP {status}). Unseal it, or use the address of the"
+                " active server"
             )
         answer = None
         with suppress(ValueError):

@@ -114,8 +114,9 @@ class SealedObjects:
             _, number, salt = _HEADER.unpack_from(data)
             if number not in self.index_keys:
                 raise ArchiveKeyError(
-                    f"the object {name} needs index key {number}, which is unknown; try again if that key is new, "
-                    f"and otherwise {RESTORE_OBJECT}, or do so for the newest keyring in keys/index"
+                    f"the object {name} is encrypted with index key {number}, which is unknown. If that key was just"
+                    f" created, try again. Otherwise, {RESTORE_OBJECT}, or do the same for the newest keyring in"
+                    " keys/index"
                 )
             cipher = AESGCM(derive_key(self.index_keys[number], salt, b"object"))
             try:

@@ -38,24 +38,31 @@ class HttpSignedReader:
             status, data = await self._request_range(url, at, size)
         except HttpRequestError as error:
             if error.failure in (HttpFailure.CERTIFICATE, HttpFailure.TLS):
-                raise BucketRefusedError(f"TLS for {name} failed. Check the endpoint, and set the store's CA") from None
+                raise BucketRefusedError(
+                    f"the TLS connection for {name} failed. Check the endpoint, and configure the CA of the storage"
+                    " service"
+                ) from None
             if error.failure is HttpFailure.PROXY:
                 raise BucketUnreachableError(f"{name} can't be reached: {error}") from None
-            raise BucketUnreachableError(f"{name} doesn't answer. Check the store and the network") from None
+            raise BucketUnreachableError(
+                f"the request for {name} got no response. Check the storage service and the network"
+            ) from None
         except ResponseTooLargeError:
             raise BucketRefusedError(
-                f"the store returned more of {name} than the range that Sluice requested. Check that the store, and "
-                "any proxy in front of it, handles range requests correctly"
+                f"the storage service returned more of {name} than the range that Sluice requested. Check that the"
+                " service, and any proxy in front of it, handles range requests correctly"
             ) from None
         if status in (200, 206) and len(data) == size:
             return data
         if status in (200, 206, 404, 416):
             raise DamagedArchiveError(f"{name} is missing or too short. Put it back from a copy of the bucket")
         if status >= 500 or status in (408, 429):
-            raise BucketUnreachableError(f"the store fails to send {name} (HTTP {status}). Check the store")
+            raise BucketUnreachableError(
+                f"the storage service failed to return {name} (HTTP {status}). Check the storage service"
+            )
         raise BucketRefusedError(
-            f"the signed URL of {name} has expired or is refused (HTTP {status}). "
-            "Check that the operator runs, and that its credentials may read the bucket"
+            f"the signed URL for {name} has expired or was rejected (HTTP {status}). Check that the operator is"
+            " running, and that its credentials have permission to read the bucket"
         )
 
     async def _request_range(self, url: str, at: int, size: int) -> tuple[int, bytes]:

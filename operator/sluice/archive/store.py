@@ -35,7 +35,7 @@ def build_tls_context(ca: str | None) -> ssl.SSLContext:
             context.load_verify_locations(cadata=ca)
     except (ssl.SSLError, TypeError):
         raise ValueError(
-            "the CA isn't a certificate in PEM. Set it to one that begins with BEGIN CERTIFICATE"
+            "the CA isn't a certificate in PEM format. Provide a certificate that starts with BEGIN CERTIFICATE"
         ) from None
     return context
 
@@ -88,8 +88,8 @@ class BucketAddress:
             return cls.from_secret(url, read_secret_folder(folder), endpoint=endpoint, region=region, ca=ca)
         except OSError as error:
             raise BucketRefusedError(
-                f"the bucket's credentials in {folder} can't be read: {error.strerror}. "
-                "Name a folder with one file for each key"
+                f"the bucket's credentials in {folder} can't be read: {error.strerror}. Specify a directory that"
+                " contains one file for each key"
             ) from error
 
     @property

@@ -186,7 +186,7 @@ async def _find_blocking_objects(repository: ArchiveRepository) -> dict[str, str
                 continue
         return blocking  # the checks meet any other error again
     raise DamagedArchiveError(
-        f"too many objects don't decrypt to list them all. One of them: {[*blocking.values()][-1]}"
+        f"too many objects can't be decrypted to list them all. One example: {[*blocking.values()][-1]}"
     )
 
 
@@ -402,7 +402,10 @@ class _Verifier:
         with suppress(DamagedArchiveError, ArchiveKeyError), parsing(name):
             if decode_summary(self._catalog.commit_chain.objects.open(name, data)) == expected:
                 return
-        message = f"the object {name} differs from the commits that it sums up; delete it, which loses nothing"
+        message = (
+            f"the summary object {name} doesn't match the archive commits that it summarizes; delete the object, which"
+            " doesn't lose any data"
+        )
         found.note(ArchiveFinding(name, message))
 
     async def _check_point(self, found: ArchiveVerification) -> None:
@@ -422,8 +425,9 @@ class _Verifier:
         self._result.point_ms = commit.point.time_ms
         finding = ArchiveFinding(
             commit_name(commit.number),
-            "Kafka had these offsets at the newest restore point, but the archive lacks them; check that the writer "
-            "runs and keeps up, and verify again after its next restore point and base",
+            "Kafka had these offsets at the newest restore point, but they are missing from the archive; check that"
+            " the archive writer is running and keeping up, and verify again after its next restore point and its next"
+            " full copy of the topic",
         )
         for topic in commit.point.topics:
             extents = await self._catalog.extents(topic.topic_id, as_of=commit.number)
@@ -468,9 +472,9 @@ def _check_batches(chunk: Chunk, data: memoryview) -> None:
         if not sum(batch.records for batch in inside) <= chunk.records <= (count := sum(b.records for b in batches)):
             raise CorruptBatchError(f"the commit counts {chunk.records}, and the batches {count}")
         if any(batch.records and batch.max_timestamp > chunk.max_ms for batch in inside):
-            raise CorruptBatchError("a batch is later than its commit says")
+            raise CorruptBatchError("a batch has a later timestamp than its commit records")
     except CorruptBatchError as error:
         raise DamagedArchiveError(
-            f"the object {chunk.pack.name} is as it was written, but its records are wrong ({error}); "
-            "report this as a defect of Sluice, and leave these offsets out of replays"
+            f"the object {chunk.pack.name} hasn't been changed since it was written, but its records are invalid"
+            f" ({error}); report this as a bug in Sluice, and exclude these offsets from replays"
         ) from error

@@ -18,10 +18,20 @@ async def run_restore_approve(kube: Kube, name: str, plan: str | None, reason: s
     cluster: Cluster = await get_resource(kube, "MessagingCluster", namespace, name)
     restore = cluster.status.restore
     if restore is None or restore.phase is not RestorePhase.AWAITING_APPROVAL:
-        fail(f"no restore of {name} waits for approval" + (f": {restore.message}" if restore else ""))
+        fail(
+            f"MessagingCluster {name} has no restore that is waiting for approval"
+            + (f": {restore.message}" if restore else "")
+        )
     if plan is not None and plan != restore.plan_hash:
-        fail(f"you named plan {plan}, but the plan of {name} is {restore.plan_hash}. Read its status.restore again")
+        fail(
+            f"you specified plan {plan}, but the current restore plan of {name} is {restore.plan_hash}. Review the"
+            " plan in status.restore before you approve it"
+        )
     await annotate_resource(kube, cluster, approval_annotation(cluster.annotations, restore.plan_hash, reason))
-    did = f"plan {restore.plan_hash} is approved" if reason is None else "the glass is broken"
-    typer.echo(f"{name}: {did}; its status.restore tells how the restore goes on")
+    did = (
+        f"plan {restore.plan_hash} is approved"
+        if reason is None
+        else "the restore may start without approvals (break-glass)"
+    )
+    typer.echo(f"{name}: {did}. You can follow the restore in the MessagingCluster's status.restore")
     return 0

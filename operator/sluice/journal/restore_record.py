@@ -64,7 +64,7 @@ def decode_record(data: bytes) -> RestoreRecord:
         added = document.get("added_to_status", {})
         document["status"] |= {name: added[name] for name in _ADDED_TO_STATUS if name in added}
     except (AttributeError, KeyError, TypeError) as error:
-        raise ValueError(f"the record of the restore is malformed: {error!r}") from error
+        raise ValueError(f"the restore's saved state in Kafka is malformed: {error!r}") from error
     return _RECORD.validate_python(document)
 
 

@@ -188,8 +188,9 @@ class ChunkLoader:
 def _explain_failure(chunk: Chunk, error: Exception) -> Exception:
     if isinstance(error, DamagedArchiveError):
         return RangeLostError(
-            f"the archive has lost {describe_chunk(chunk)}: {error}. What was copied before stays in the target. "
-            "Once the object is back, delete this ReplayJob and apply it again: it goes on where it stopped"
+            f"the archive has lost {describe_chunk(chunk)}: {error}. The records that were already copied remain in"
+            " the target. After you have put the object back, delete this ReplayJob and apply it again to continue"
+            " where it stopped"
         )
     if isinstance(error, ArchiveError):
         return ArchiveOutageError(f"the archive can't be read: {error}")

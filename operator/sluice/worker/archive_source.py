@@ -24,7 +24,9 @@ from sluice.worker.chunk_batches import find_batches
 from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, SourceAnswer, WantedBatches
 
 _REREAD_SECONDS: Final = 0.25
-_OPERATOR: Final = "Sluice's operator renews it: check that the operator runs, and the Archive's status"
+_OPERATOR: Final = (
+    "The operator renews this access, so check that the operator is running, and check the Archive's status"
+)
 _GAP: Final = "aren't in the archive: they have expired there, or were never archived"
 _GONE: Final = "were deleted with their topic before they were archived"
 
@@ -98,9 +100,9 @@ class ArchiveSource:
                 return
             grant = ArchiveGrant.from_bytes(data)
             if grant.archive_id != self._reading.archive_id:
-                raise ValueError("the grant is for another archive than the planned one")
+                raise ValueError("its access grant is for a different archive than the planned one")
         except (OSError, ValueError) as error:
-            self._no_grant = "the grant is missing" if isinstance(error, FileNotFoundError) else str(error)
+            self._no_grant = "its access grant is missing" if isinstance(error, FileNotFoundError) else str(error)
             self._file_bytes = self._grant = None
             self._loader.drop()
             return
@@ -117,13 +119,16 @@ class ArchiveSource:
         live: list[WantedBatches] = []
         missing: list[_Answer] = []
         if self._grant is None:
-            self.waits_for = f"the worker has no access to the archive, since {self._no_grant}. {_OPERATOR}"
+            self.waits_for = f"the worker has no access to the archive, because {self._no_grant}. {_OPERATOR}"
             return archived, live, missing
         self.waits_for = ""
         for want in wanted:
             window, offset = self._grant.windows.get(PartitionId(want.topic_id, want.place.partition)), want.offset
             if window is None or offset < window.start or window.end <= offset < window.archived_end:
-                self.waits_for = f"the worker's grant doesn't reach offset {offset} of {want.place}. {_OPERATOR}"
+                self.waits_for = (
+                    f"the worker's temporary access to the archive doesn't cover offset {offset} of {want.place}."
+                    f" {_OPERATOR}"
+                )
             elif offset < window.end:
                 chunks = _find_chunks_from(window, offset)
                 if chunks and chunks[0].first <= offset:
@@ -135,8 +140,9 @@ class ArchiveSource:
                 missing.append((want.place, MissingOffsets(sys.maxsize, _GONE)))
             elif self._deleted.get(want.place) == offset:
                 self.waits_for = (
-                    f"Kafka has deleted offset {offset} of {want.place}, and the archive has neither that offset nor a"
-                    " gap there yet. Check in the Archive's status that its writer runs"
+                    f"Kafka has deleted offset {offset} of {want.place}, and the archive doesn't contain that offset"
+                    " or record it as a gap yet. Check the Archive's status to see whether the archive writer is"
+                    " running"
                 )
             else:
                 live.append(want)

@@ -54,7 +54,11 @@ def run_on_bucket(url: str, flags: BucketFlags, work: BucketWork, damaged: Seque
         return await work(repository) or (INCOMPLETE if losses else 0)
 
     if others := sorted({*damaged} - select_numbered(damaged)):
-        fail(f"--allow-missing {others[0]} names no keyring, commit, amendment or summary: copy the error's name", 2)
+        fail(
+            f"--allow-missing {others[0]} isn't the name of a keyring, commit, amendment or summary object. Copy the"
+            " object's name from the error message",
+            2,
+        )
 
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")
@@ -79,11 +83,18 @@ def _read_ca(path: Path | str | None) -> str | None:
 
 def _build_address(url: str, flags: BucketFlags) -> BucketAddress:
     if "://" not in url:
-        fail(f"{url} is no URL such as s3://bucket/prefix. kubectl sluice archive show NAME tells an Archive's", 2)
+        fail(
+            f"{url} isn't a bucket URL such as s3://bucket/prefix. To find the URL of an Archive, run: kubectl sluice"
+            " archive show NAME",
+            2,
+        )
     cloud = BucketAddress(url).location.cloud
     if not flags.machine_identity and not any(all(map(os.environ.get, names)) for names in _LOGINS[cloud]):
         choices = ", or ".join(" and ".join(names) for names in _LOGINS[cloud])
-        fail(f"{url} needs credentials. Set {choices}. Or add --machine-identity to use this machine's")
+        fail(
+            f"{url} needs credentials. Set {choices}. Or add --machine-identity to use the cloud identity of this"
+            " machine"
+        )
     keys = {name: value.strip() for name, value in os.environ.items() if name.startswith(("AWS_", "AZURE_"))}
     if cloud == "GCS" and (path := os.environ.get(_GOOGLE_FILE)):
         keys = {_GOOGLE_FILE: read_small_file(Path(path), _GOOGLE_FILE).decode(errors="replace")}
@@ -93,13 +104,20 @@ def _build_address(url: str, flags: BucketFlags) -> BucketAddress:
 
 def _build_root_key(flags: BucketFlags) -> RootKey:
     if bool(flags.root_key) == bool(flags.vault):
-        fail("an archive has one root key: give either --root-key FILE or --vault URL", 2)
+        fail("specify the archive's root key with either --root-key FILE or --vault URL", 2)
     if not flags.vault:
         if flags.vault_mount or flags.vault_key_prefix:
-            fail("--vault-mount and --vault-key-prefix need --vault: leave them out", 2)
+            fail(
+                "--vault-mount and --vault-key-prefix can only be used with --vault. Add --vault, or remove these"
+                " flags",
+                2,
+            )
         return SecretRootKey({str(path): read_small_file(path, "the root key") for path in flags.root_key or ()})
     if not (token := os.environ.get("VAULT_TOKEN")):
-        fail(f"{flags.vault} needs a token that may decrypt with the archive's transit key: set VAULT_TOKEN")
+        fail(
+            f"set VAULT_TOKEN to a token for {flags.vault} that has permission to decrypt with the archive's transit"
+            " key"
+        )
     engine = flags.vault_key_prefix or "sluice", flags.vault_mount or "transit", os.environ.get("VAULT_NAMESPACE")
     return VaultRootKey(VaultAddress(flags.vault, *engine, _read_ca(os.environ.get("VAULT_CACERT")), token))
 
@@ -120,7 +138,7 @@ async def verify_bucket(repository: ArchiveRepository, output: str | None) -> in
         print(*map(escape_controls, defects), sep="\n")
         print(f"{repository.store.url} has {format_count(len(defects) + found.unlisted, 'defect')}{more}")
     else:
-        print(f"{repository.store.url} is sound: {result['message']}")
+        print(f"{repository.store.url} is intact: {result['message']}")
     if repairs := describe_repairs(found.damage, found.names, writes=False):
         print_note(repairs)
     return 1 if defects else 0

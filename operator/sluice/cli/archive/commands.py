@@ -22,18 +22,27 @@ from sluice.cli.options import (
 ArchiveName = Annotated[str, typer.Argument(metavar="ARCHIVE", help="The Archive: NAME, or NAMESPACE/NAME.")]
 RootKeyFiles = Annotated[
     list[Path] | None,
-    typer.Option("--root-key", metavar="FILE", help="File with the root key. During a rotation, give both."),
+    typer.Option(
+        "--root-key",
+        metavar="FILE",
+        help="File that contains the root key. During a rotation, repeat the flag for both keys.",
+    ),
 ]
 VaultUrl = Annotated[
-    str | None, typer.Option(metavar="URL", help="Vault or OpenBao with the root key. The token is VAULT_TOKEN.")
+    str | None,
+    typer.Option(metavar="URL", help="Vault or OpenBao server that stores the root key. Set VAULT_TOKEN too."),
 ]
 VaultMount = Annotated[str | None, typer.Option(metavar="PATH", help="Path of the transit engine. Default: transit.")]
-VaultKeyPrefix = Annotated[str | None, typer.Option(metavar="TEXT", help="The Archive's keyPrefix. Default: sluice.")]
-Endpoint = Annotated[str | None, typer.Option(metavar="URL", help="The bucket's server, if it isn't the cloud's own.")]
+VaultKeyPrefix = Annotated[
+    str | None, typer.Option(metavar="TEXT", help="Prefix of the transit key's name (keyPrefix). Default: sluice.")
+]
+Endpoint = Annotated[
+    str | None, typer.Option(metavar="URL", help="Storage endpoint, if it isn't the cloud provider's default.")
+]
 Region = Annotated[str | None, typer.Option(metavar="NAME", help="Region of an S3 bucket.")]
 CaFile = Annotated[Path | None, typer.Option(metavar="FILE", help="CA certificate of the endpoint, in PEM.")]
 MachineIdentity = Annotated[
-    bool, typer.Option("--machine-identity", help="Ask the cloud for this machine's or pod's credentials.")
+    bool, typer.Option("--machine-identity", help="Use the cloud identity of this machine or pod as credentials.")
 ]
 
 
@@ -52,26 +61,31 @@ class BucketFlags(NamedTuple):
 
 def register(app: typer.Typer) -> None:
     """Add the group ``archive``."""
-    group = add_group(app, "archive", "Show, verify and read archives, and replace their keys.")
+    group = add_group(app, "archive", "Show, verify and read archives, and replace their encryption keys.")
     add_commands(group, show, verify, rotate)
     group.command("read", cls=PlainCommand)(read)
 
 
 def show(archive: ArchiveName, output: Output = None, namespace: Namespace = None, context: Context = None) -> None:
-    """Show an Archive's newest restore point, its keys, and what it lacks.
+    """Show an Archive's newest restore point, its topics, its root key and any problems.
 
-    Exit code 1 if it isn't ready, can't be read, or is damaged. Exit code 3 if it lacks topics that it should have.
+    Exits with code 1 if the Archive isn't ready, can't be read, or is damaged. Exits with code 3 if it isn't archiving
+    all the topics that it should.
     """
     from sluice.cli.archive.control import run_show
 
     if "://" in archive:
-        fail("show takes the name of an Archive. To list what a bucket has, use: sluice archive read URL", 2)
+        fail(
+            "archive show requires the name of an Archive object. To list the contents of a bucket, run: sluice"
+            " archive read URL",
+            2,
+        )
     raise typer.Exit(run_show(archive, output.value if output else None, namespace, context))
 
 
 def verify(
     archive: Annotated[
-        str, typer.Argument(metavar="ARCHIVE", help="The Archive: NAME or NAMESPACE/NAME. Or the URL of its bucket.")
+        str, typer.Argument(metavar="ARCHIVE", help="The Archive (NAME or NAMESPACE/NAME), or the URL of its bucket.")
     ],
     *,
     output: Output = None,
@@ -87,10 +101,13 @@ def verify(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Decrypt and check everything in an archive: in a Job, or with a URL on this machine.
+    """Decrypt and check every object in an archive.
 
-    Exit code 0 if it is sound, 1 if it is damaged or can't be checked, and 3 if the Job goes on after --timeout.
-    With a URL, it takes as long as it needs.
+    With the name of an Archive, the check runs in a Kubernetes Job. With a bucket URL, it runs on this machine, and
+    --timeout doesn't apply.
+
+    Exits with code 0 if the archive is intact, 1 if it is damaged or can't be checked, and 3 if the Job is still
+    running after --timeout.
     """
     flags = BucketFlags(root_key, vault, vault_mount, vault_key_prefix, endpoint, region, ca_file, machine_identity)
     if "://" in archive:
@@ -98,7 +115,11 @@ def verify(
 
         raise typer.Exit(run_on_bucket(archive, flags, lambda found: verify_bucket(found, output and output.value)))
     if given := [name.replace("_", "-") for name, value in flags._asdict().items() if value]:
-        fail(f"--{given[0]} is for a URL such as s3://bucket/prefix, and {archive} names an Archive: leave it out", 2)
+        fail(
+            f"--{given[0]} can only be used with a bucket URL such as s3://bucket/prefix, but {archive} is the name of"
+            " an Archive. Remove the flag",
+            2,
+        )
     from sluice.cli.archive.control import run_verify
 
     raise typer.Exit(run_verify(archive, output.value if output else None, timeout, namespace, context))
@@ -108,7 +129,7 @@ def rotate(
     archive: ArchiveName,
     new_key_file: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="For a root key in a Secret: the file to create for your copy of the key."),
+        typer.Option(metavar="FILE", help="File in which to save your copy of the new root key. Not used with Vault."),
     ] = None,
     leaked: Annotated[
         str | None,
@@ -122,14 +143,19 @@ def rotate(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Replace an Archive's root key, or keys that have leaked.
+    """Replace an Archive's root key, or encryption keys that have leaked.
 
-    Exit code 0 if that is done, 1 if it is refused, and 3 if it waits for you or for Sluice.
+    Exits with code 0 if the keys have been replaced, 1 if the request is refused, and 3 if you have more steps to do
+    or Sluice is still working on the request.
     """
     from sluice.cli.archive.rotation import run_rotate
 
     if new_key_file is not None and leaked is not None:
-        fail("--leaked doesn't change the root key, so it needs no --new-key-file: run one after the other", 2)
+        fail(
+            "--leaked doesn't change the root key, so it can't be combined with --new-key-file. To do both, run the"
+            " command twice",
+            2,
+        )
     raise typer.Exit(
         run_rotate(archive, new_key_file and new_key_file.expanduser(), leaked, timeout, namespace, context)
     )
@@ -138,20 +164,29 @@ def rotate(
 def read(
     url: Annotated[str, typer.Argument(metavar="URL", help="The bucket and prefix, such as s3://bucket/prefix.")],
     *,
-    topic: Annotated[str | None, typer.Option(metavar="NAME", help="Print this topic's records. Or its id.")] = None,
+    topic: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Print the records of the topic with this name or id.")
+    ] = None,
     partition: Annotated[
-        list[int] | None, typer.Option(min=0, metavar="NUMBER", help="Only this partition. May be repeated.")
+        list[int] | None, typer.Option(min=0, metavar="NUMBER", help="Read only this partition. May be repeated.")
     ] = None,
     start: Annotated[
-        str, typer.Option("--from", metavar="BOUND", help="An offset, a time (2027-01-31T12:00:00Z) or an age (6h).")
+        str,
+        typer.Option(
+            "--from",
+            metavar="BOUND",
+            help="Start of the range: an offset, a time (2027-01-31T12:00:00Z) or an age (6h).",
+        ),
     ] = "Earliest",
-    end: Annotated[str, typer.Option("--to", metavar="BOUND", help="As --from, and not included.")] = "Latest",
+    end: Annotated[
+        str, typer.Option("--to", metavar="BOUND", help="End of the range (exclusive), in the same formats as --from.")
+    ] = "Latest",
     points: Annotated[bool, typer.Option("--points", help="List the restore points.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,
     output: StreamOutput = None,
     allow_missing: Annotated[
         list[str] | None,
-        typer.Option(metavar="OBJECT", help="Read without this object, if it doesn't decrypt. May be repeated."),
+        typer.Option(metavar="OBJECT", help="Skip this object if it can't be decrypted. May be repeated."),
     ] = None,
     root_key: RootKeyFiles = None,
     vault: VaultUrl = None,
@@ -162,10 +197,13 @@ def read(
     ca_file: CaFile = None,
     machine_identity: MachineIdentity = False,
 ) -> None:
-    """Print an archive's topics, restore points or records, without Kubernetes and Kafka.
+    """Print an archive's topics, restore points or records, without using Kubernetes or Kafka.
 
-    Credentials come from the cloud's usual variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
-    Exit code 3 if the archive lacks a part of the range, or an object was left out; standard error says which.
+    The bucket's credentials are read from the cloud provider's usual environment variables, such as AWS_ACCESS_KEY_ID
+    and AWS_SECRET_ACCESS_KEY.
+
+    Exits with code 3 if a part of the range is missing from the archive, or if an object was skipped. The details are
+    printed to standard error.
     """
     from sluice.cli.archive.bucket import run_on_bucket
     from sluice.cli.archive.reading import choose_reading

@@ -47,8 +47,12 @@ async def run_show(kube: Kube, name: str, output: str | None, namespace: str) ->
     if ready is None or ready.status != "True":
         return 1
     if point and (now - point).total_seconds() * 1000 > milliseconds(archive.spec.late_after) + _STATUS_DELAY_MS:
-        remedy = f"Remove the annotation {PAUSED_ANNOTATION}" if archive.paused else "Check that the operator runs"
-        return print_note(f"{name}: the status is out of date, so the writer may have stopped. {remedy}", 1)
+        remedy = (
+            f"Remove the annotation {PAUSED_ANNOTATION}" if archive.paused else "Check that the operator is running"
+        )
+        return print_note(
+            f"{name}: the Archive's status is out of date, so the archive writer may have stopped. {remedy}", 1
+        )
     for type_, code in _NEEDED_FOR_RESTORES.items():
         condition = find_condition(archive, type_)
         # A new topic that is still being copied is no failure.
@@ -63,8 +67,8 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
 
     def describe_since(since: datetime | None, flaw: str) -> str:
         if since is None:
-            return f"none: even the newest {flaw}"
-        return "all" if points and since == points.oldest else f"since {date(since)}; earlier ones {flaw}"
+            return f"none; even the newest restore point {flaw}"
+        return "all" if points and since == points.oldest else f"since {date(since)}; earlier restore points {flaw}"
 
     spec, status, run = archive.spec, archive.status, archive.status.verification
     ready = find_condition(archive, ConditionType.READY)
@@ -74,18 +78,22 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     yield "Bucket", spec.storage.url + (f" at {spec.storage.endpoint}" if spec.storage.endpoint else "")
     yield "Archive", status.archive_id or "not opened yet"
     if archive.paused:
-        yield "Paused", f"by the annotation {PAUSED_ANNOTATION}, so this status may be old"
+        yield "Paused", f"by the annotation {PAUSED_ANNOTATION}, so this status may be out of date"
     if status.timeline is not None:
-        yield "Timeline", f"{status.timeline}, of Kafka {status.kafka_id}"
+        yield "Generation", f"{status.timeline} (Kafka cluster {status.kafka_id})"
     yield "Restore point", date(status.restore_point) if status.restore_point else "none"
     if (held := status.held_back) is not None:
         names = _join_names(held.partitions, held.count)
-        yield "Held back", f"{names} by open transactions; these and all groups' offsets are of {date(held.since)}"
+        yield (
+            "Held back",
+            f"{names}, by open transactions. These partitions and the committed offsets of all groups are as of"
+            f" {date(held.since)}",
+        )
     if (points := status.older_points) is not None:
         yield "Oldest point", date(points.oldest)
         gaps = find_condition(archive, ConditionType.WITHOUT_GAPS)
         note = " (apart from gaps; see WithoutGaps)" if gaps is not None and gaps.status == "False" else ""
-        yield "Whole points", describe_since(points.whole_since, "may lack records") + note
+        yield "Complete points", describe_since(points.whole_since, "may be missing records") + note
         yield "Exact points", describe_since(points.exact_since, "may be inexact for compacted topics")
     yield from _list_topics(status)
     if status.last_commit is not None:
@@ -113,7 +121,7 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
                 + (f": {condition.message}" if condition.message else ""),
             )
     if not status.conditions:
-        yield ConditionType.READY, "the operator hasn't looked at it yet"
+        yield ConditionType.READY, "the operator hasn't processed this Archive yet"
 
 
 def _list_topics(status: ArchiveStatus) -> Iterator[tuple[str, str]]:
@@ -121,7 +129,10 @@ def _list_topics(status: ArchiveStatus) -> Iterator[tuple[str, str]]:
         return
     count = status.topics - len(status.own_topics)
     hint = " (-o json lists them)" if count > _MOST_NAMES else ""
-    yield "Topics", f"{count:,}: {_join_names(status.topic_names, count)}{hint}" if count else "none but Sluice's own"
+    yield (
+        "Topics",
+        f"{count:,}: {_join_names(status.topic_names, count)}{hint}" if count else "only Sluice's own topics",
+    )
     if status.own_topics:
         yield "Sluice's topics", ", ".join(status.own_topics)
     if status.internal_topics:
@@ -140,7 +151,7 @@ def describe_wait(archive: Archive) -> str:
     """The reason that may keep the operator from a request."""
     ready = find_condition(archive, ConditionType.READY)
     if ready is None or ready.status == "True":
-        return "Check that the operator runs"
+        return "Check that the operator is running"
     return f"The Archive isn't ready: {ready.message}"
 
 
@@ -150,7 +161,7 @@ async def get_open_archive(kube: Kube, namespace: str, name: str) -> Archive:
     if archive.paused:
         fail(f"{name} is paused: remove its annotation {PAUSED_ANNOTATION} first")
     if archive.status.archive_id is None:
-        fail(f"Sluice hasn't opened an archive in {archive.spec.storage.url} yet. {describe_wait(archive)}")
+        fail(f"Sluice hasn't opened or created the archive in {archive.spec.storage.url} yet. {describe_wait(archive)}")
     return archive
 
 
@@ -192,17 +203,19 @@ async def run_verify(kube: Kube, name: str, output: str | None, seconds: int, na
     if is_idle(archive):
         await annotate_resource(kube, archive, {VERIFY_ANNOTATION: new_request_token()})
     else:
-        print_note(f"{name}: following the verification that was asked for earlier")
+        print_note(f"{name}: a verification was already requested, so this command waits for its result")
     archive = await follow_archive(kube, archive, f"verifying {name}", seconds, is_done, find_percent)
     verified, run = find_condition(archive, ConditionType.VERIFIED), archive.status.verification
     if verified is None or not is_done(archive):
         if run is None or run.completion_time is not None:
-            why = f"hasn't begun. {describe_wait(archive)}"
+            why = f"hasn't started. {describe_wait(archive)}"
         elif verified is not None and verified.status == "Unknown" and run.percent is None:
-            why = f"waits: {verified.message}"
+            why = f"is waiting: {verified.message}"
         else:
             why = f"is at {run.percent or 0} %"
-        return print_note(f"{name}: the verification {why}. Run this command again to follow it", INCOMPLETE)
+        return print_note(
+            f"{name}: the verification {why}. Run this command again to keep waiting for the result", INCOMPLETE
+        )
     is_sound = verified.status == "True"
     if output is not None:
         print(format_output({"sound": is_sound, "message": verified.message}, output))

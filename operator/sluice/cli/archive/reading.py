@@ -51,11 +51,19 @@ def choose_reading(
     now = datetime.now(UTC)
     first, last = _parse_bound("--from", start, EARLIEST, now), _parse_bound("--to", end, LATEST, now)
     if any(low is not None and high is not None and low >= high for low, high in zip(first, last, strict=True)):
-        fail(f"--from {start} isn't before --to {end}, which is not included: widen the range", 2)
+        fail(
+            f"the range is empty, because --from {start} isn't before --to {end} and the end is exclusive. Specify a"
+            " wider range",
+            2,
+        )
     if points and (topic is not None or partitions or first.offset is not None or last.offset is not None):
-        fail("restore points are of all topics: give --points only times in --from and --to", 2)
+        fail(
+            "--points can't be combined with --topic, --partition or offsets, because a restore point covers all"
+            " topics. Use times in --from and --to",
+            2,
+        )
     if topic is None and not points and (partitions or first != ReadBound() or last != ReadBound()):
-        fail("--partition, --from and --to select records: add --topic NAME", 2)
+        fail("--partition, --from and --to select records from a topic, so they require --topic NAME", 2)
 
     async def work(repository: ArchiveRepository) -> int:
         await repository.catalog.refresh()
@@ -68,7 +76,7 @@ def choose_reading(
 
 def _parse_bound(flag: str, text: str, named: str, now: datetime) -> ReadBound:
     if names_snapshot(text):
-        fail(f"{flag} {text}: snapshots need Kafka. Give an offset, a time or an age", 2)
+        fail(f"{flag} {text}: snapshots can't be used without Kafka. Specify an offset, a time or an age", 2)
     try:
         found = parse_copy_bound(flag, text, named, now)
     except ValueError as error:
@@ -101,7 +109,7 @@ async def _list_topics(repository: ArchiveRepository, output: str | None) -> int
         gaps = str(sum(len(extent.gaps) for extent in extents.values()))
         rows.append((topic.name, topic.topic_id, *amounts, _write_time(min(times)), _write_time(max(times)), gaps))
     if not output:
-        table = format_table(("TOPIC", "ID", "TIMELINE", "PARTITIONS", "RECORDS", "SIZE", "FROM", "TO", "GAPS"), rows)
+        table = format_table(("TOPIC", "ID", "GENERATION", "PARTITIONS", "RECORDS", "SIZE", "FROM", "TO", "GAPS"), rows)
         commit = await catalog.find_point()
         newest = _write_time(commit.point.time_ms) if commit and commit.point else "none"
         print(join_sections(table, f"Archive {repository.identity.archive_id}. Newest restore point: {newest}"))
@@ -126,7 +134,10 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
     try:
         spans = await assess_points(catalog)
     except DamagedArchiveError as error:  # the points before a lost commit are still of use
-        spans, code = PointSpans(), print_note(f"Sluice can't tell which points are whole: {error}", INCOMPLETE)
+        spans, code = (
+            PointSpans(),
+            print_note(f"Sluice can't determine which restore points are complete: {error}", INCOMPLETE),
+        )
     async with aclosing(catalog.points(first, end.time_ms)) as commits:
         async for commit in commits:
             if (point := commit.point) is None or (start.time_ms is not None and point.time_ms < start.time_ms):
@@ -136,7 +147,7 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
             facts |= {"topics": len(point.topics), "groups": len(point.groups)}
             text = " ".join([at, *(f"{name}={value}" for name, value in facts.items())])
             is_whole, is_exact = (since is not None and since.commit <= commit.number for since in spans[1:])
-            text += "" if is_exact else " (not exact for compacted topics)" if is_whole else " (may lack records)"
+            text += "" if is_exact else " (not exact for compacted topics)" if is_whole else " (may be missing records)"
             entry = {"time": at, **facts, "whole": is_whole, "exact": is_exact}
             print(format_entry(entry, output) if output else text)
     return code if listed else print_note("the archive has no restore point in this range", code)
@@ -146,10 +157,13 @@ def _find_topic(topics: Sequence[ArchivedTopic], name: str) -> ArchivedTopic:
     found = [topic for topic in topics if name in (topic.name, topic.topic_id)]
     if not found:
         names = join_some(sorted({topic.name for topic in topics})) or "none"
-        fail(f"the archive has no topic {name}, or all of it has expired. Its topics: {names}")
+        fail(
+            f"the archive doesn't contain topic {name}, or all of the topic's records have expired. Topics in the"
+            f" archive: {names}"
+        )
     if len(found) > 1:
         each = [f"{t.topic_id} (archived from {_write_time(t.first_ms)} to {_write_time(t.last_ms)})" for t in found]
-        fail(f"several topics have had the name {name}. Give --topic the id of one: {', '.join(each)}")
+        fail(f"the archive contains several topics named {name}. Set --topic to one of their ids: {', '.join(each)}")
     return found[0]
 
 
@@ -165,9 +179,16 @@ async def _print_topic(
     topic = _find_topic(await catalog.topics(), name)
     extents = await catalog.extents(topic.topic_id)
     if unknown := sorted(set(numbers) - set(extents)):
-        fail(f"the archive has {format_count(len(extents), 'partition')} of {name}, from 0 on, so not {unknown[0]}")
+        fail(
+            f"topic {name} has no partition {unknown[0]} in the archive. It has"
+            f" {format_count(len(extents), 'partition')}, numbered from 0"
+        )
     if not numbers and len(extents) > 1 and (start.offset is not None or end.offset is not None):
-        fail(f"each partition of {name} has its own offsets: add --partition. For an epoch time, write time:NUMBER", 2)
+        fail(
+            f"an offset applies to a single partition of {name}, so add --partition. If you meant a Unix timestamp,"
+            " write time:NUMBER",
+            2,
+        )
     whole = {PartitionId(topic.topic_id, number): (0, MAX_OFFSET) for number in sorted(numbers or extents)}
     starts, ends = [
         {} if bound.time_ms is None else await repository.offsets_for_time(whole, bound.time_ms)
@@ -186,18 +207,21 @@ async def _print_topic(
         else:
             first = checked = min([extent.start, *(gap.first for gap in extent.gaps)])
             if first:
-                print_note(f"{where}: the archive begins at offset {first}")
+                print_note(f"{where}: the archive starts at offset {first}")
             checked = 0 if stop <= first and end != ReadBound() else checked
         ranges[place] = first, stop
         lacks += [f"{where}: {lack}" for lack in _describe_lacks(extent, checked, stop)]
         lacks += [
-            f"{where}: offsets {max(first, gap.first)} to {min(stop, gap.end) - 1} come from a second copy, and"
-            " Kafka may have removed tombstones from them before it was made"
+            f"{where}: offsets {max(first, gap.first)} to {min(stop, gap.end) - 1} are read from a later copy of the"
+            " partition, and Kafka may have removed tombstones before that copy was made"
             for gap in missed
             if gap.place == place and max(first, gap.first) < min(stop, gap.end)
         ]
     if (latest := max(start.time_ms or 0, end.time_ms or 0)) > topic.last_ms:
-        lacks.append(f"{topic.name} is archived until {_write_time(topic.last_ms)}, not until {_write_time(latest)}")
+        lacks.append(
+            f"{topic.name} is only archived up to {_write_time(topic.last_ms)}, but the range extends to"
+            f" {_write_time(latest)}"
+        )
     for lack in lacks:
         print_note(lack)
     await _print_records(repository, {p: at for p, at in ranges.items() if at[0] < at[1]}, output)
@@ -212,9 +236,11 @@ def _describe_lacks(extent: PartitionExtent, start: int, end: int) -> Iterator[s
     told = sorted((gap.first, gap.end) for gap in extent.gaps if gap.cause is GapCause.EXPIRED)
     for hole in extent.missing(start, min(end, extent.end)):
         for first, stop in replace(extent, covered=told).missing(*hole):
-            yield f"offsets {first} to {stop - 1} have expired in the archive, or are older than it"
+            yield (
+                f"offsets {first} to {stop - 1} have expired from the archive, or were deleted before archiving started"
+            )
     if max(start, end) > extent.end:
-        yield f"the offsets from {extent.end} on aren't archived"
+        yield f"offsets {extent.end} and higher haven't been archived"
 
 
 async def _print_records(repository: ArchiveRepository, ranges: OffsetRanges, output: str | None) -> None:

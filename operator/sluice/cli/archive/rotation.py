@@ -22,7 +22,7 @@ from sluice.cli.kubernetes import annotate_resource, new_request_token, with_kub
 from sluice.kube.client import Kube
 from sluice.plan.archive.key_replacement import parse_key_request
 
-_FORMER_KEYRINGS = "The Event RootKeyRotated says whether the former key still opens locked keyrings"
+_FORMER_KEYRINGS = "The RootKeyRotated Event reports whether the old key can still decrypt locked keyrings"
 
 
 @with_kubernetes
@@ -33,15 +33,23 @@ async def run_rotate(kube: Kube, name: str, file: Path | None, leaked: str | Non
         return await _replace_leaked_keys(kube, archive, " ".join(leaked.partition("#")[0].split()), seconds)
     if archive.spec.encryption.vault is not None:
         if file is not None:
-            fail(f"the root key of {name} never leaves its key manager: leave out --new-key-file", 2)
+            fail(
+                f"the root key of {name} is stored in Vault or OpenBao and can't be saved to a file. Remove"
+                " --new-key-file",
+                2,
+            )
         return await _rotate_in_vault(kube, archive, seconds)
     if file is None:
-        fail(f"the root key of {name} is in a Secret, so you need a copy of the new one: add --new-key-file FILE", 2)
+        fail(
+            f"the root key of {name} is stored in a Secret, so you must keep a copy of the new key. Add --new-key-file"
+            " FILE",
+            2,
+        )
     return await _rotate_in_secret(kube, archive, file, seconds)
 
 
 def _report_unfinished(archive: Archive) -> int:
-    message = f"the root key isn't replaced yet. {describe_wait(archive)}. Run this command again to follow it"
+    message = f"the root key hasn't been replaced yet. {describe_wait(archive)}. Run this command again to keep waiting"
     return print_note(f"{archive.name}: {message}", INCOMPLETE)
 
 
@@ -52,8 +60,11 @@ async def _rotate_in_vault(kube: Kube, archive: Archive, seconds: int) -> int:
     archive = await follow_archive(kube, archive, "rotating", seconds, lambda now: now.status.rotated == request)
     if archive.status.rotated != request:
         return _report_unfinished(archive)
-    print(f"{archive.name}: all keyrings are under a new version of the transit key. {_FORMER_KEYRINGS}")
-    print("Back up Vault now: earlier backups open nothing of the archive.")
+    print(
+        f"{archive.name}: the root key is rotated, and all keyrings are encrypted with a new version of the transit"
+        f" key. {_FORMER_KEYRINGS}"
+    )
+    print("Back up Vault now, because earlier backups of Vault can no longer decrypt the archive.")
     return 0
 
 
@@ -79,25 +90,32 @@ async def _rotate_in_secret(kube: Kube, archive: Archive, file: Path, seconds: i
     key = parse_root_key(read_small_file(file, "the new key"))
     new = compute_fingerprint(key) if key else ""
     if new != root.name and (not new or f"after-{new}" in data):
-        fail(f"{file} exists, and has {'a former' if new else 'no'} root key. It isn't overwritten: name a new file")
+        fail(
+            f"{file} already exists and contains {'an old' if new else 'no'} root key. Sluice doesn't overwrite it, so"
+            " specify a new file"
+        )
     if new not in root.fingerprints.values():
         fail(
-            f"{file} exists, and Secret {name} lacks its key. It isn't overwritten: name a new file. Or, if a tool"
-            " has taken the new key out of the Secret, add it to that tool's source"
+            f"{file} already exists, but its key isn't in Secret {name}. Sluice doesn't overwrite the file, so specify"
+            " a new file. Or, if a tool that manages the Secret has removed the new key, add the key to that tool's"
+            " source"
         )
     if new != root.name:
         print(
-            f"{archive.name}: the new root key is in {file} and in Secret {name}, and isn't used yet.\n"
-            f"1. Store a copy of {file} outside this Kubernetes. Keep the former key, too.\n"
-            "2. If a tool writes that Secret, add the key to its source.\n"
+            f"{archive.name}: the new root key is saved in {file} and in Secret {name}, but isn't in use yet.\n"
+            f"1. Store a copy of {file} outside this Kubernetes cluster. Keep the old key, too.\n"
+            "2. If a tool manages that Secret, add the new key to the tool's source.\n"
             f'3. In the Archive\'s manifest, set spec.encryption.confirmedCopy: "{new}"\n'
-            "4. Apply it, and run this command again."
+            "4. Apply the manifest, and run this command again."
         )
         return INCOMPLETE
     archive = await follow_archive(kube, archive, "rotating", seconds, lambda now: now.status.root_key == new)
     if archive.status.root_key != new:
         return _report_unfinished(archive)
-    print(f"{archive.name}: all keyrings are under the key in {file} ({new}). For another rotation, name a new file.")
+    print(
+        f"{archive.name}: the root key is rotated, and all keyrings are encrypted with the key in {file} ({new}). For"
+        " another rotation, specify a new file."
+    )
     if former := [entry for entry, found in root.fingerprints.items() if found != new and entry != f"after-{new}"]:
         print(f"Remove {', '.join(former)} from Secret {name}, unless another Archive needs it. {_FORMER_KEYRINGS}.")
     return 0
@@ -110,7 +128,10 @@ def _write_key_file(file: Path, data: bytes) -> None:
             opened.flush()
             os.fsync(opened.fileno())
     except OSError as error:
-        fail(f"{file} can't be written: {error.strerror}. The new key waits unused in the Secret: name another file")
+        fail(
+            f"{file} can't be written: {error.strerror}. The new key is already in the Secret, but isn't in use. Run"
+            " the command again with another file"
+        )
 
 
 async def _replace_leaked_keys(kube: Kube, archive: Archive, keys: str, seconds: int) -> int:
@@ -122,7 +143,10 @@ async def _replace_leaked_keys(kube: Kube, archive: Archive, keys: str, seconds:
     has_begun = state is not None and state.request == request
     if request.partition("#")[0].strip() != keys or (has_begun and state and state.completion_time):
         if request and not has_begun:
-            print_note(f"{archive.name}: this withdraws a request that isn't carried out. Repeat it later: {request}")
+            print_note(
+                f"{archive.name}: this replaces an earlier request that Sluice hasn't started on. Repeat that request"
+                f" later: {request}"
+            )
         request = f"{keys} # {new_request_token()}"
         await annotate_resource(kube, archive, {REPLACE_KEYS_ANNOTATION: request})
 
@@ -138,13 +162,22 @@ async def _replace_leaked_keys(kube: Kube, archive: Archive, keys: str, seconds:
     )
     if (state := archive.status.key_replacement) is not None and has_taken_up(archive):
         if state.request != request:
-            waits = f"the writer has new keys. The rest waits for an earlier request: {state.message}"
+            waits = (
+                "the archive writer has new encryption keys. The existing records will be re-encrypted after an"
+                f" earlier request has finished: {state.message}"
+            )
             return print_note(f"{archive.name}: {waits}", INCOMPLETE)
-        rest = "" if state.completion_time else f". kubectl sluice archive show {archive.name} tells the result"
+        rest = "" if state.completion_time else f". To see the result, run: kubectl sluice archive show {archive.name}"
         print(f"{archive.name}: {state.message}{rest}")
         return 0 if state.completion_time else INCOMPLETE
     if refusal := find_refusal(archive):
         return print_note(f"{archive.name}: {refusal}", 1)
     replaced = find_condition(archive, ConditionType.KEYS_REPLACED)
-    why = f"KeysReplaced says: {replaced.message}" if replaced and replaced.status != "True" else describe_wait(archive)
-    return print_note(f"{archive.name}: Sluice hasn't begun to replace the keys. The request stays. {why}", INCOMPLETE)
+    why = (
+        f"The KeysReplaced condition reports: {replaced.message}"
+        if replaced and replaced.status != "True"
+        else describe_wait(archive)
+    )
+    return print_note(
+        f"{archive.name}: Sluice hasn't started to replace the keys. The request remains pending. {why}", INCOMPLETE
+    )

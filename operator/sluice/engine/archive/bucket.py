@@ -48,7 +48,7 @@ async def open_archive(scan: ArchiveScan) -> None:
 async def connect_archived_cluster(scan: ArchiveScan) -> None:
     """Step: wait until the cluster answers, and is restored if it is to be."""
     context, archive = scan.context, scan.archive
-    empty = "" if scan.found else f". {archive.spec.storage.url} has no archive yet"
+    empty = "" if scan.found else f". {archive.spec.storage.url} doesn't contain an archive yet"
     try:
         scan.cluster = context.clusters.resolve(archive.spec.cluster_ref, archive.namespace)
     except ClusterNotFoundError as error:
@@ -57,11 +57,14 @@ async def connect_archived_cluster(scan: ArchiveScan) -> None:
         raise WaitingError(error.reason, error.message + readable, AGAIN_SECONDS) from error
     if is_restore_pending(context.index.get(scan.cluster.key) or {}):
         await stop_writer(scan)
-        message = f"Sluice writes nothing until {scan.cluster.key} is restored{empty}"
+        message = f"Sluice doesn't write to the archive until {scan.cluster.key} has been restored{empty}"
         raise WaitingError(Reason.CLUSTER_NOT_READY, message, AGAIN_SECONDS)
     if is_read_only(scan.cluster):
         await delete_worker_job(context.kube, ARCHIVE_WORKERS.objects(archive))
-        message = f"{scan.cluster.key} is read-only, and the writer has to commit positions: unset external.readOnly"
+        message = (
+            f"{scan.cluster.key} is read-only, but the archive writer has to commit offsets to Kafka. To archive this"
+            " cluster, remove external.readOnly"
+        )
         raise WaitingError(Reason.READ_ONLY, message)
     scan.admin = await context.clusters.connect(archive.spec.cluster_ref, archive.namespace)
     scan.kafka_id = (await scan.admin.describe_cluster()).cluster_id
@@ -97,8 +100,9 @@ def _refuse_empty_archive(context: Context, archive: Archive) -> None:
         if (meta["namespace"], source.get("name")) == (archive.namespace, archive.name) and is_restore_pending(body):
             raise WaitingError(
                 Reason.ARCHIVE_NOT_FOUND,
-                f"{archive.spec.storage.url} has no archive, but MessagingCluster {meta['name']} is to be restored from"
-                " it. Correct spec.storage, or remove that cluster's restoreFrom to begin an empty archive",
+                f"{archive.spec.storage.url} doesn't contain an archive, but MessagingCluster {meta['name']} is"
+                " waiting to be restored from it. Correct spec.storage, or remove that cluster's restoreFrom to start"
+                " an empty archive",
             )
 
 
@@ -122,7 +126,10 @@ async def refuse_second_archive(scan: ArchiveScan) -> None:
                 rivals.append(other)
     if (writing := choose_writing_archive(rivals)) != archive.key:
         await stop_writer(scan)
-        message = f"{writing} archives this Kafka in the same place: delete this Archive, and use another prefix"
+        message = (
+            f"{writing} already archives this Kafka cluster to the same bucket and prefix. Delete this Archive, or use"
+            " another prefix"
+        )
         raise UserError(Reason.CONFLICT, message, 60.0)
 
 
@@ -141,7 +148,9 @@ async def follow_timeline(scan: ArchiveScan) -> None:
     )
     takes_over = isinstance(chosen, NewTimeline) and timelines and chosen != timelines[-1]
     if takes_over and scan.cluster.status.cluster_id != scan.kafka_id:
-        chosen = TimelineRefusal(f"{scan.cluster.key} has yet to tell whether its Kafka is half restored", passes=True)
+        chosen = TimelineRefusal(
+            f"Sluice is still checking whether {scan.cluster.key} has an unfinished restore", passes=True
+        )
     if isinstance(chosen, TimelineRefusal):
         await stop_writer(scan)
         await scan.store({"timeline": timelines[-1].number, "kafkaId": timelines[-1].kafka_id, **_NO_TOPICS})
@@ -158,7 +167,9 @@ async def begin_timeline(scan: ArchiveScan) -> None:
         await require_unchanged(scan.context, scan.archive)
         entry = _describe_timeline(scan.archive, timeline, timelines[-1].kafka_id if timelines else None)
         if entry.fact is AuditFact.ARCHIVE_TAKEN_OVER:
-            await scan.context.audit.write(scan.archive, scan.cluster, scan.admin, [entry], "nothing is taken over")
+            await scan.context.audit.write(
+                scan.archive, scan.cluster, scan.admin, [entry], "this cluster can't take over the archive"
+            )
         else:
             await scan.try_audit(entry)
         await catalog.amend(timeline)
@@ -169,11 +180,18 @@ async def begin_timeline(scan: ArchiveScan) -> None:
 def _describe_timeline(archive: Archive, timeline: NewTimeline, former: str | None) -> AuditEntry:
     place = f"archive {archive.status.archive_id} in {archive.spec.storage.url}"
     if former is None:
-        fact, message = AuditFact.ARCHIVE_CREATED, f"{place} was created for Kafka {timeline.kafka_id}"
+        fact, message = AuditFact.ARCHIVE_CREATED, f"{place} was created for Kafka cluster {timeline.kafka_id}"
     else:
         is_restored = timeline.restored_commit is not None
         fact = AuditFact.TIMELINE_BEGUN if is_restored else AuditFact.ARCHIVE_TAKEN_OVER
-        why = f"after a restore of commit {timeline.restored_commit}" if is_restored else "by spec.allowTakeoverFrom"
-        message = f"{place} follows Kafka {timeline.kafka_id} instead of {former} in timeline {timeline.number}, {why}"
+        why = (
+            f"after a restore from archive commit {timeline.restored_commit}"
+            if is_restored
+            else "as spec.allowTakeoverFrom allows"
+        )
+        message = (
+            f"{place} is now written from Kafka cluster {timeline.kafka_id} instead of {former}, {why}. This starts"
+            f" archive generation {timeline.number}"
+        )
     detail = {"message": message, "archiveId": archive.status.archive_id, "timeline": timeline.number}
     return AuditEntry(fact, detail, f"{archive.status.archive_id}/{timeline.number}")

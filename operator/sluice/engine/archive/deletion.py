@@ -74,8 +74,8 @@ def _explain_long_rewrite(status: ArchiveStatus, now: datetime) -> str:
     if status.rewriting is None or since is None or now - since < EXPIRY_EVERY:
         return ""
     return (
-        "expired records and their keys stay until a Job has written days again, which was due at"
-        f" {format_time(since)}: see the condition {condition}"
+        "expired records and their encryption keys can't be deleted until a Job has finished rewriting archived"
+        f" records. The Job was due at {format_time(since)}; see the {condition} condition"
     )
 
 
@@ -89,15 +89,21 @@ async def _continue(deletion: _Deletion, requests: AsyncGenerator[int | None]) -
                 return
     except BucketRefusedError as error:
         deletion.left = (
-            "Sluice can't delete what has expired, so it stays in the bucket. Name credentials that may delete"
-            f" in spec.storage.operatorSecretName: {error}"
+            "Sluice can't delete expired objects, so they remain in the bucket. Set spec.storage.operatorSecretName to"
+            f" credentials with permission to delete objects: {error}"
         )
     else:
         causes = []
         if deletion.locked_until:
-            causes.append(f"locks keep expired objects or their keys until {format_ms(deletion.locked_until)} at least")
+            causes.append(
+                "object locks prevent the deletion of expired objects or their encryption keys until at least"
+                f" {format_ms(deletion.locked_until)}"
+            )
         if deletion.packs.damage:
-            causes.append(f"expired packs stay, since Sluice can't tell which are needed: {deletion.packs.damage}")
+            causes.append(
+                "expired packs aren't deleted, because Sluice can't determine which of them are still needed:"
+                f" {deletion.packs.damage}"
+            )
         deletion.left = "; ".join(causes)
     deletion.requests = None
 

@@ -70,8 +70,9 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
             await catalog.amend(replace(catalog.amendments.expiry, keep=keep))
         if turn is ExpiryTurn.DOUBTFUL:
             delay = (
-                f"nothing expires before {format_time(now + EXPIRY_EVERY)}, since the last expiry was at"
-                f" {format_time(state.checked_at)}. Unless Sluice was away for that long, correct the clock"
+                f"Sluice has postponed expiry until {format_time(now + EXPIRY_EVERY)}, because the last expiry ran at"
+                f" {format_time(state.checked_at)}, which suggests a wrong clock. Correct the clock, unless the"
+                " operator was down for that long"
             )
             scan.context.events.publish(scan.archive, "Warning", Reason.EXPIRY_DELAYED, delay, action="Expire")
             state = ArchiveRetention(keep=keep, checked_at=now, delay=delay)
@@ -100,11 +101,14 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     if head is None or (last := await find_last_old_commit(catalog, now - milliseconds(keep), now)) is None:
         return ""
     if (point := await catalog.find_point()) is None or abs(now - head.time_ms) > DAY_MS:
-        return "nothing expires while the writer takes no restore points, or has another time: see the condition Ready"
+        return (
+            "no records expire while the archive writer isn't creating restore points, or while its clock differs from"
+            " the operator's. See the Ready condition"
+        )
     first = max(min(last.number + 1, point.number), catalog.amendments.expiry.first_commit)
     reasons = dict.fromkeys(
         await find_uncovered_topics(catalog, point, first),
-        "the newest restore point needs them, until the writer has copied them again",
+        "the newest restore point needs them until the archive writer has copied them again",
     )
     names = {topic.topic_id: topic.name for topic in await catalog.topics() if topic.first_commit < first}
     for_points = await find_commits_for_points(scan, keep, first)
@@ -113,9 +117,9 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     for body in context.index.list("MessagingCluster"):
         restore = (body.get("status") or {}).get("restore") or {}
         if (restore.get("archiveId"), restore.get("phase")) == (archive_id, RestorePhase.RUNNING):
-            return f"nothing expires while {key_of(body)} is being restored from the archive"
+            return f"no records expire while {key_of(body)} is being restored from the archive"
     replayed = find_replayed_topics(context.index.list("ReplayJob"), archive_id)
-    reasons |= {topic_id: f"{job} reads them" for topic_id, job in replayed.items()}
+    reasons |= {topic_id: f"{job} is reading them" for topic_id, job in replayed.items()}
     reasons |= {topic_id: f"{by} keeps them" for topic_id, by in held.items()}
     expiry = plan_expiry(catalog.amendments.expiry, first, reasons.keys() & names.keys(), for_points)
     if expiry != catalog.amendments.expiry:
@@ -124,8 +128,13 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     for topic_id in expiry.delayed:
         by_reason.setdefault(reasons[topic_id], set()).add(names[topic_id])
     delays = [
-        f"older records of {name_items('topic', sorted(of))} stay: {why}" for why, of in sorted(by_reason.items())
+        f"older records of {name_items('topic', sorted(of))} haven't expired, because {why}"
+        for why, of in sorted(by_reason.items())
     ]
     if point.number <= last.number:
-        delays.insert(0, "the newest restore point is older than keep, and stays with all that came after it")
+        delays.insert(
+            0,
+            "the newest restore point is older than spec.keep, but it is kept together with everything that was"
+            " archived after it",
+        )
     return "; ".join(delays[:5])

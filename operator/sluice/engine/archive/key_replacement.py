@@ -37,7 +37,7 @@ from sluice.plan.topic.requesters import NOT_RECORDED
 _ERASE: Final = "erase"
 _REKEY: Final = "rekey"
 _RETRY: Final = timedelta(hours=1)
-_NEXT_WAITS: Final = "The writer has new keys for a second request too, which Sluice carries out afterwards"
+_NEXT_WAITS: Final = "The archive writer also has new keys for a second request, which Sluice will complete afterwards"
 
 
 class _RewriteFailedError(Exception):
@@ -60,8 +60,12 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
         try:
             await self._advance(scan)
             state = scan.archive.status.erasures or ArchiveErasures()
-            wait = state.error or (state.after and f"Sluice removes erased records after {format_time(state.after)}")
-            wait = wait or ("holds keep erased records in the bucket" if state.held else None)
+            wait = state.error or (
+                state.after and f"Sluice will remove erased records from the bucket after {format_time(state.after)}"
+            )
+            wait = wait or (
+                "a retention hold prevents the removal of erased records from the bucket" if state.held else None
+            )
             wait = wait or await _describe_waiting_destruction(scan)
         except WaitingError as error:
             wait = error.message
@@ -152,7 +156,10 @@ async def _describe_waiting_destruction(scan: ArchiveScan) -> str | None:
     _, destruction = await scan.repository.keyrings.read_destruction()
     if destruction.start_ms is None or not destruction.erasures:
         return None
-    return f"Sluice destroys the keys of erased records at {format_ms(destruction.start_ms)}. Back up Vault before then"
+    return (
+        f"Sluice will destroy the encryption keys of erased records at {format_ms(destruction.start_ms)}. Back up"
+        " Vault before then"
+    )
 
 
 async def _begin_replacement(scan: ArchiveScan, text: str) -> KeyReplacement:
@@ -167,21 +174,24 @@ async def _begin_replacement(scan: ArchiveScan, text: str) -> KeyReplacement:
         await keyrings.replace_index_key(max(await keyrings.index_keys()))
         gone = format_time(add_keep(now + EXPIRY_SLACK, find_keep_in_force(scan.archive)))
         message = (
-            "new commits get a new index key. The old one opens no records, but still opens names, offsets and times"
-            f" in earlier commits until they have expired at {gone}, or later if restore points need their records,"
-            " and earlier amendments for ever"
+            "new archive commits are encrypted with a new index key. The old index key can't decrypt records, but it"
+            f" can still decrypt the names, offsets and times in earlier commits until these expire at {gone}, or"
+            " later if restore points need their records. It can decrypt earlier amendments permanently"
         )
         return await _complete_replacement(scan, state, message)
     names = _list_topic_names(scan, request, text)
     topic_ids = [topic.topic_id for topic in await scan.repository.catalog.topics() if topic.name in names]
     keys = await keyrings.list_keys(topic_ids, request.first_day, request.last_day)
     if not keys:
-        message = f"{REPLACE_KEYS_ANNOTATION}: {text} names no key that the archive has: correct the name or the days"
+        message = (
+            f"{REPLACE_KEYS_ANNOTATION}: {text} doesn't match any encryption key in the archive. Correct the name or"
+            " the dates"
+        )
         raise UserError(Reason.INVALID_SPEC, message)
     in_use = [key for key in keys if key.day >= find_open_day(now)]
     await keyrings.replace(in_use)
     after = find_rewrite_time(now) if in_use else now
-    message = f"Sluice writes the records again under new keys after {format_time(after)}"
+    message = f"Sluice will re-encrypt the records with new keys after {format_time(after)}"
     days = {"first_day": min(key.day for key in keys), "last_day": max(key.day for key in keys)}
     return state.model_copy(update={"topic_ids": topic_ids, "after": after, "message": message, **days})
 
@@ -193,7 +203,8 @@ def _list_topic_names(scan: ArchiveScan, request: KeyRequest, text: str) -> set[
     source = ((scan.context.index.get(Key("ReplayJob", namespace, name)) or {}).get("spec") or {}).get("source") or {}
     if "archive" not in source:
         message = (
-            f"{REPLACE_KEYS_ANNOTATION}: {text}: no ReplayJob {request.replay} reads an archive, so set topic NAME"
+            f"{REPLACE_KEYS_ANNOTATION}: {text}: there is no ReplayJob {request.replay} that reads an archive. Use"
+            " topic NAME instead"
         )
         raise UserError(Reason.INVALID_SPEC, message)
     return {each["topic"] for each in (source, *(source.get("topics") or ())) if "topic" in each}
@@ -210,7 +221,9 @@ async def _advance_replacement(scan: ArchiveScan, state: KeyReplacement) -> KeyR
     try:
         result = await _run_job(scan, _REKEY, arguments)
     except _RewriteFailedError as error:
-        state = state.model_copy(update={"after": now + _RETRY, "message": f"the keys aren't replaced yet: {error}"})
+        state = state.model_copy(
+            update={"after": now + _RETRY, "message": f"the encryption keys haven't been replaced yet: {error}"}
+        )
     else:
         if result is None:
             return state
@@ -218,9 +231,9 @@ async def _advance_replacement(scan: ArchiveScan, state: KeyReplacement) -> KeyR
         last_written = min(now, datetime.fromisoformat(state.last_day).replace(tzinfo=UTC))
         gone = format_time(add_keep(last_written + EXPIRY_SLACK, find_keep_in_force(scan.archive)))
         message = (
-            f"Sluice has replaced {format_count(result['days'], 'key')}. Whoever has an old one and can read the bucket"
-            f" can read the former packs until they have expired and their locks have ended: until {gone}, or longer"
-            " under a hold or while restore points need their records"
+            f"Sluice has replaced {format_count(result['days'], 'key')}. Anyone who has an old key and access to the"
+            " bucket can still read the old copies of the records until these have expired and their locks have ended."
+            f" That is at {gone}, or later if a hold or a restore point needs the records"
         )
         state = await _complete_replacement(scan, state, message)
     await _store_replacement(scan, state)
@@ -268,7 +281,7 @@ async def _run_job(scan: ArchiveScan, task: str, arguments: Mapping[str, Any]) -
     state = await run_maintenance(scan.context, scan.archive, task, {**arguments, **root_key})
     if state.error is not None:
         scan.context.events.publish(scan.archive, "Warning", Reason.WORKER_FAILED, state.error, action="Archive")
-        raise _RewriteFailedError(f"the Job has failed, and Sluice tries again each hour: {state.error}")
+        raise _RewriteFailedError(f"the Job failed, and Sluice retries it every hour: {state.error}")
     if state.delay is not None:
         raise WaitingError(Reason.WORKERS_NOT_STARTED, state.delay)
     return state.result

@@ -44,7 +44,8 @@ SECONDS: Final = 10.0
 """A pass begins no further batch after this time."""
 _MARGIN: Final = timedelta(milliseconds=LOCK_MARGIN_MS)
 _CATCHING_UP: Final = (
-    "Sluice is extending them, and status.locks has its progress. If that stands still, check the bucket's speed"
+    "Sluice is extending the locks, and reports its progress in status.locks. If there is no progress, check the"
+    " performance of the bucket"
 )
 
 
@@ -88,7 +89,7 @@ class LockStep(ReportingStep[Archive, ArchiveScan]):
         """``Locked``, if the Archive has it: locks end while its passes fail."""
         if all(condition.type != ConditionType.LOCKED for condition in resource.status.conditions):
             return []
-        message = "Sluice extends no locks now, so they may end: see the condition Ready"
+        message = "Sluice isn't extending object locks at the moment, so they may expire. See the Ready condition"
         return [make_condition(ConditionType.LOCKED, None, reason, message)]
 
     async def run(self, scan: ArchiveScan, /) -> Reports:
@@ -188,8 +189,9 @@ async def _work_off(
         batch = await lock(order.first, order.last, _to_ms(order.until))
         if batch.damaged:
             message = (
-                f"Sluice can't extend the locks of {name_items('object', batch.damaged)}, or of what they name, since"
-                " they are missing or damaged. Put them back from a copy of the bucket; the next extension locks them"
+                f"Sluice can't extend the locks of {name_items('object', batch.damaged)}, or of the objects that they"
+                " refer to, because they are missing or damaged. Put them back from a copy of the bucket, and Sluice"
+                " will lock them the next time it extends the locks"
             )
             scan.context.events.publish(scan.archive, "Warning", Reason.ARCHIVE_DAMAGED, message, action="Lock")
         locked = note_locked(locked, order, batch.last)
@@ -203,7 +205,10 @@ async def _explain_lapse(scan: ArchiveScan, locks: ArchiveLocks, staying: _Stayi
     """The message for locks that may have ended, or end within an hour. Empty if all are in force."""
     soon = scan.context.archives.read_clock_ms() + HOUR_MS
     if locks.amendments.last < count or _to_ms(locks.amendments.until) <= soon:
-        return f"the locks of the archive's amendments may have ended. {_CATCHING_UP}"
+        return (
+            "the object locks of the archive's amendments, which are needed to read any record, may have expired."
+            f" {_CATCHING_UP}"
+        )
     if locks.commits is None or staying is None:
         return ""
     is_behind = _to_ms(locks.commits.until) <= soon
@@ -213,10 +218,14 @@ async def _explain_lapse(scan: ArchiveScan, locks: ArchiveLocks, staying: _Stayi
         except DamagedArchiveError:  # The next batch reports it.
             written = 0
         is_behind = written + milliseconds(find_keep_in_force(scan.archive)) <= soon
-    return f"the locks of records that stay beyond keep may have ended. {_CATCHING_UP}" if is_behind else ""
+    return (
+        f"the object locks of records that are kept beyond spec.keep may have expired. {_CATCHING_UP}"
+        if is_behind
+        else ""
+    )
 
 
 def _describe(locks: ArchiveLocks) -> str:
     if locks.commits is None:
         return ""
-    return f"records that stay beyond keep are locked until {format_time(locks.commits.until)} or longer"
+    return f"records that are kept beyond spec.keep are locked until at least {format_time(locks.commits.until)}"

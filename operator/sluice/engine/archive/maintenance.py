@@ -97,7 +97,7 @@ async def _observe(context: Context, objects: WorkerObjects, job: Mapping[str, A
             try:
                 return MaintenanceState(result=json.loads(ended.get("message") or "")["result"])
             except (ValueError, KeyError, TypeError):
-                return MaintenanceState(error=f"pod {each['metadata']['name']} ended without a result")
+                return MaintenanceState(error=f"pod {each['metadata']['name']} exited without reporting a result")
     if (failure := worker_state(job, pods).failure) is not None:
         return MaintenanceState(error=failure[1])
     pod = next((pod for pod in pods if not has_ended(pod)), None)

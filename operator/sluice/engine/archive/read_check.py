@@ -19,10 +19,11 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
 
 _EVERY: Final = timedelta(hours=1)
-_PASSED: Final = "Sluice has read the bucket by a signed URL, as a replay does"
+_PASSED: Final = "Sluice successfully read the bucket through a signed URL, as a replay does"
 _AS_RESTORE: Final = ", and with spec.storage.secretName, as a restore does"
 _WITH_IDENTITY: Final = (
-    ". A restore reads with the cloud identity of spec.template, which only a pod can test: set spec.verify.schedule"
+    ". A restore uses the cloud identity of spec.template, which the operator can't test. To test it regularly, set"
+    " spec.verify.schedule"
 )
 
 
@@ -35,7 +36,7 @@ async def check_readers(context: Context, archive: Archive, store: ObjectStore, 
     except BucketRefusedError as error:
         whose = "spec.storage.secretName" if storage.secret_name else "the operator's credentials"
         raise BucketRefusedError(
-            f"a restore would fail, since the bucket can't be read with {whose}: {error}"
+            f"a restore would fail, because the bucket can't be read with {whose}: {error}"
         ) from None
     await check_signed_url(store, name, data)
 

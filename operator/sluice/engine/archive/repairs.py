@@ -29,7 +29,7 @@ async def follow_repairs(scan: ArchiveScan) -> None:
     if is_sound := is_repaired(scan.damage):
         reason, found = (
             Reason.REPAIRED,
-            "all damaged records that the last verification found have expired or are repaired",
+            "all damaged records that the last verification found have been repaired or have expired",
         )
     else:
         run = archive.status.verification

@@ -62,9 +62,10 @@ async def destroy_dropped_keys(scan: ArchiveScan) -> None:
             newest = await keyrings.root_key.rotate(archive_id)
         if version > _find_announced(scan, in_use):
             message = (
-                f"the transit key has the new version {version}. To destroy keys, Sluice moves all keyrings to it from"
-                f" {format_ms(max(start_ms, now_ms))} on, or earlier if another Erasure needs it. Back up Vault:"
-                " afterwards, backups without this version open nothing of the archive"
+                f"Sluice added version {version} to the transit key. To destroy old encryption keys, it will"
+                f" re-encrypt all keyrings with this version at {format_ms(max(start_ms, now_ms))}, or earlier if"
+                " another Erasure requires it. Back up Vault before then, because backups without this version will no"
+                " longer be able to decrypt the archive"
             )
             await _announce(scan, version, message, None)
     if is_due:
@@ -81,11 +82,14 @@ async def rotate_on_request(scan: ArchiveScan, request: str, who: str | None) ->
         version = await root_key.rotate(archive_id)
         for skipped in range(_find_announced(scan, in_use) + 1, version):  # as when the operator died after rotating
             await _report(
-                scan, AuditFact.ROOT_KEY_ROTATED, skipped, f"the transit key has the unused version {skipped}"
+                scan,
+                AuditFact.ROOT_KEY_ROTATED,
+                skipped,
+                f"Sluice added version {skipped} to the transit key, but doesn't use this version",
             )
         message = (
-            f"the transit key has the new version {version}, as requested, and Sluice moves all keyrings to it now."
-            " Back up Vault: backups without this version open nothing of the archive"
+            f"Sluice added version {version} to the transit key as requested, and is re-encrypting all keyrings with"
+            " it. Back up Vault now, because backups without this version can't decrypt the archive"
         )
         await _announce(scan, version, message, request, {"by": who} if who else {})
     await (_destroy_versions(scan, version) if destruction.version else keyrings.rewrap(version))
@@ -96,14 +100,15 @@ async def _notice_restored_vault(scan: ArchiveScan, in_use: int, newest: int) ->
     """Forget a version that Vault has lost in a restore from a backup, so that it is added before the next backup."""
     if newest < in_use:
         raise ArchiveKeyError(
-            f"the key manager lacks version {in_use} of the root key. Name its active server, or restore a later backup"
-            " of it"
+            f"Vault doesn't have version {in_use} of the root key. Use the address of the active Vault server, or"
+            " restore a newer backup of Vault"
         )
     if (told := scan.archive.status.transit_key) is not None and told.version > newest:
         archive_id, added = scan.repository.identity.archive_id, format_time(told.added_at)
         message = (
-            f"Vault has lost version {told.version} of the transit key from {added}, so Sluice adds it again. Back up"
-            " Vault: earlier backups have another key under that number, or none"
+            f"Vault has lost version {told.version} of the transit key, which was added at {added}, so Sluice is"
+            " adding it again. Back up Vault, because earlier backups contain a different key under that version"
+            " number, or no key"
         )
         facts = {"message": message, "archiveId": archive_id, "version": told.version}
         await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, facts, f"{archive_id}/{told.version}/{added}"))
@@ -128,8 +133,8 @@ async def _destroy_versions(scan: ArchiveScan, version: int) -> None:
     keyrings = scan.repository.keyrings
     await keyrings.destroy_versions(version)
     message = (
-        f"all keyrings are under version {version} of the transit key. Sluice has destroyed the former versions, which"
-        " opened erased, expired or replaced keys"
+        f"all keyrings are now encrypted with version {version} of the transit key. Sluice has destroyed the older"
+        " versions, which could decrypt the encryption keys of erased, expired or re-encrypted records"
     )
     await _report(scan, AuditFact.ROOT_KEY_VERSIONS_DESTROYED, version, message)
     await keyrings.complete_destruction(version)

@@ -23,11 +23,14 @@ async def rotate_root_key(scan: ArchiveScan) -> None:
         return
     if request and is_requested:
         version = await rotate_on_request(scan, request, archive.annotations.get(ASKED_BY[ROTATE_ANNOTATION]))
-        message = f"all keyrings are under version {version} of the transit key. {await _delete_former_keyrings(scan)}"
+        message = (
+            f"all keyrings are now encrypted with version {version} of the transit key."
+            f" {await _delete_former_keyrings(scan)}"
+        )
         scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
     elif before is not None or await keyrings.list_roots() != {root}:
         await keyrings.rewrap()
-        message = f"all keyrings are under the root key {root}. {await _delete_former_keyrings(scan)}"
+        message = f"all keyrings are now encrypted with the root key {root}. {await _delete_former_keyrings(scan)}"
         detail = {"message": message, "archiveId": archive.status.archive_id}
         await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, detail, f"{archive.generation}/{request}"))
         scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
@@ -40,10 +43,10 @@ async def _delete_former_keyrings(scan: ArchiveScan) -> str:
     try:
         until = await scan.repository.keyrings.delete_former()
     except BucketRefusedError as error:
-        return f"The former key still opens the former keyrings, which Sluice can't delete: {error}"
+        return f"The old root key can still decrypt the old keyrings, which Sluice can't delete: {error}"
     if until is None:
-        return "The former keyrings are deleted"
-    return f"The former key opens the former keyrings until their lock ends at {format_ms(until)}"
+        return "The old keyrings are deleted"
+    return f"The old root key can decrypt the old keyrings until their lock ends at {format_ms(until)}"
 
 
 async def write_summaries(scan: ArchiveScan) -> None:

@@ -51,7 +51,7 @@ async def verify_archive(scan: ArchiveScan) -> None:
                 for condition in archive.status.conditions
                 if condition.type == "Verified"
             ):
-                running = make_condition(ConditionType.VERIFIED, None, Reason.PROGRESSING, "a verification runs")
+                running = make_condition(ConditionType.VERIFIED, None, Reason.PROGRESSING, "a verification is running")
                 await scan.store({"conditions": replace_condition(scan, running)})
             await scan.store({"verification": {**run.manifest(), "percent": state.percent}})
         return

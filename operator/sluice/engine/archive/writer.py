@@ -295,7 +295,7 @@ def _find_failure(
         failure = worker_state(job, pods).failure
         return WriterTrouble(Reason.WORKER_FAILED, failure[1], now) if failure else known
     cause = last.error or f"its exit code was {last.exit_code}" + (
-        ". If it lacked memory, raise spec.template.resources.limits.memory" if last.exit_code == 137 else ""
+        ". If it ran out of memory, increase spec.template.resources.limits.memory" if last.exit_code == 137 else ""
     )
-    message = f"the writer failed, and Sluice starts it again: {cause}"
+    message = f"the archive writer failed, and Sluice is restarting it: {cause}"
     return WriterTrouble(Reason.WORKER_FAILED, message, last.at or now)

@@ -46,11 +46,11 @@ def refuse_copy(objects: ClusterObjects, home: str, done: str = "") -> UserError
     """The error for a cluster restored from another namespace, ``home``. ``done``: a clause on what Sluice did."""
     return UserError(
         Reason.IDENTITY_MISMATCH,
-        f"the identity and the volumes belong to namespace {home}, so Sluice starts no node here{done}: the controllers"
-        f" would look for each other in {home}, and could disturb a cluster there. Restore the backup into a namespace"
-        f" {home}, of this or another Kubernetes cluster. For a copy in this namespace, delete the restored"
-        f" StatefulSets, volumes and Secrets (label {labels.CLUSTER}={objects.cluster.name}), create a new cluster, and"
-        " copy the topics with ReplayJobs",
+        f"the cluster's identity Secret and volumes belong to namespace {home}, so Sluice doesn't start any Kafka node"
+        f" here{done}. The controllers would look for each other in {home}, and could disrupt a cluster there. Restore"
+        f" the backup into a namespace named {home}, in this or another Kubernetes cluster. For a copy in this"
+        " namespace, delete the restored StatefulSets, volumes and Secrets (label"
+        f" {labels.CLUSTER}={objects.cluster.name}), create a new cluster, and copy the topics with ReplayJobs",
     )
 
 

@@ -83,15 +83,20 @@ class ErasureArchives:
             elif has_topic:
                 if ready_condition(self.context.index.get(archive.key) or {}).get("reason") != Reason.OTHER_TIMELINE:
                     raise WaitingError(
-                        Reason.PROGRESSING, f"{archive.key} has the topic, and doesn't follow this Kafka yet", 10.0
+                        Reason.PROGRESSING,
+                        f"{archive.key} contains the topic, but hasn't started to archive this Kafka cluster yet",
+                        10.0,
                     )
                 why = (
-                    "it follows another Kafka, so nothing is erased in it: erase the key in that cluster, or here again"
-                    " when it follows this one"
+                    "it archives another Kafka cluster, so nothing was erased in it. Erase the key in that cluster, or"
+                    " erase it here again after the archive has switched to this cluster"
                 )
                 foreign.append(Copy(where=str(archive.key), why=why))
         if (own := self.cluster.status.restore) and own.start_time and own.archive_id not in opened:
-            why = "this Kafka was restored from it, and has no Archive for it: erase the key in the cluster that has"
+            why = (
+                "this Kafka cluster was restored from that archive, but has no Archive object for it. Erase the key in"
+                " the cluster that writes to the archive"
+            )
             foreign.append(Copy(where=f"archive {own.archive_id}", why=why))
         return list(found.values()), [*foreign, *self._list_rehearsals(found, target)]
 
@@ -100,9 +105,14 @@ class ErasureArchives:
         try:
             found, copies = await self.find(target)
         except (ArchiveError, WaitingError):  # the result mustn't wait: the topic's settings may be lowered
-            return [Copy(where="an Archive", why="Sluice couldn't read it, and it may have taken up the topic")]
+            return [
+                Copy(
+                    where="an Archive",
+                    why="Sluice couldn't read the archive, which may have started to archive the topic",
+                )
+            ]
         reached = {entry.archive_id for entry in self.erasure.status.archives}
-        why = "it took up the topic after the search, and may have copied the key: erase the key again"
+        why = "it started to archive the topic after the search, and may have copied the key. Erase the key again"
         late = filter(None, (self._find(entry) for entry in found if entry.archive_id not in reached))
         return [*copies, *(Copy(where=str(archive.key), why=why) for archive in late)]
 
@@ -156,7 +166,7 @@ class ErasureArchives:
     async def stop_readers(self, entry: ErasureInArchive) -> None:
         """Replace the workers that may have read the key before it was hidden. Raises `WaitingError` while any runs."""
         if pods := await withdraw_grants(self.context, entry.archive_id, entry.amendments or 0):
-            message = f"Archive {entry.name} hides the key. Sluice waits for the end of {name_items('pod', pods)}"
+            message = f"Archive {entry.name} hides the key. Sluice is waiting for {name_items('pod', pods)} to stop"
             raise WaitingError(Reason.PROGRESSING, message, _WORKERS_SECONDS)
 
     def promise(self, entry: ErasureInArchive, now: datetime) -> ErasureInArchive:
@@ -173,7 +183,9 @@ class ErasureArchives:
 
         if (archive := self._find(entry)) is None:
             return tell(
-                None, f"no Archive has archive {entry.archive_id} any more. Apply it again, or empty its bucket"
+                None,
+                f"the Archive object for archive {entry.archive_id} no longer exists. Apply it again, or empty its"
+                " bucket",
             )
         repository = await self.context.archives.open(archive)
         amendments = repository.catalog.amendments
@@ -187,14 +199,17 @@ class ErasureArchives:
                 if destruction.due_ms is None or self._id not in destruction.erasures:
                     return tell(now, destroyed=True)
                 date = max(filter(None, (entry.unreadable_from, read_time(destruction.due_ms))))
-                late = "it hasn't destroyed their keys in time. See its condition Ready"
+                late = "it hasn't destroyed their encryption keys in time. See the Archive's Ready condition"
                 return tell(date) if now <= date else tell(None, late)
             if entry.note == _LOCKED and entry.unreadable_from and now < entry.unreadable_from - _DELETION_DELAY:
                 return entry  # Erasures wait for as long as keep, so hundreds would try to delete each hour
             try:
                 until = await repository.keyrings.destroy_former(_list_former_keys(amendments, numbers[-1]))
             except BucketRefusedError:
-                return tell(None, "Sluice may not delete former keyrings. Set the Archive's storage.operatorSecretName")
+                return tell(
+                    None,
+                    "Sluice has no permission to delete the old keyrings. Set the Archive's storage.operatorSecretName",
+                )
             if until is None:
                 return tell(now, destroyed=True)
             return tell(read_time(until) + _DELETION_DELAY, _LOCKED)
@@ -204,7 +219,9 @@ class ErasureArchives:
             return tell(promise_unreadable(archive, now))
         if entry.unreadable_from is None or now > entry.unreadable_from:
             return tell(
-                None, "it hasn't written their days again in time. See its conditions ErasuresComplete and Ready"
+                None,
+                "it hasn't rewritten the affected days in time. See the Archive's ErasuresComplete and Ready"
+                " conditions",
             )
         return tell(max(entry.unreadable_from, promise_unreadable(archive, entry.hidden_at or now)))
 
@@ -255,7 +272,10 @@ class ErasureArchives:
 
     async def _open(self, entry: ErasureInArchive) -> ArchiveRepository:
         if (archive := self._find(entry)) is None:
-            message = f"no Archive has id {entry.archive_id} now. Apply {entry.name} again, or create another Erasure"
+            message = (
+                f"there is no longer an Archive object for archive {entry.archive_id}. Apply Archive {entry.name}"
+                " again, or create another Erasure"
+            )
             raise WaitingError(Reason.ARCHIVE_NOT_FOUND, message, 10.0)
         return await self.context.archives.open(archive)
 

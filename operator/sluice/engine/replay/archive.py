@@ -146,8 +146,8 @@ def _find_archive(context: Context, job: ReplayJob, name: str) -> Archive:
     if (its := cluster_key(archive.spec.cluster_ref, archive.namespace)) != cluster:
         raise WaitingError(
             Reason.ARCHIVE_NOT_FOUND,
-            f"{archive.key} belongs to {its}: create a ReplayJob with that cluster in spec.clusterRef, and the target's"
-            " in spec.target.clusterRef",
+            f"{archive.key} belongs to {its}. Create a ReplayJob with that cluster in spec.clusterRef, and with the"
+            " target's cluster in spec.target.clusterRef",
         )
     return archive
 
@@ -157,8 +157,8 @@ async def _open_planned(context: Context, job: ReplayJob, planned: PlannedArchiv
     repository = await context.archives.open(archive)
     if (found := repository.identity.archive_id) != planned.id:
         raise ForeignBucketError(
-            f"the plan reads archive {planned.id}, but the bucket of {archive.key} has archive {found} now. Give the"
-            " Archive its former storage again, or cancel the replay"
+            f"the replay was planned for archive {planned.id}, but the bucket of {archive.key} now contains archive"
+            f" {found}. Change the Archive's spec.storage back, or cancel the replay"
         )
     return repository
 

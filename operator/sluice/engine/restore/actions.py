@@ -43,7 +43,7 @@ from sluice.plan.restore.states import (
     find_state_without_record,
     next_restore_action,
 )
-from sluice.plan.text import join_some
+from sluice.plan.text import join_some, name_items
 
 _STATES: Final = {
     RestoreStage.FROZEN: RestoreState.FROZEN,
@@ -128,7 +128,7 @@ class RestoreActions:
         if (why := await explain_use(current)) is not None:
             return RestoreReport(refuse_restore(current, why))
         # From now on other objects wait, so what is written isn't theirs.
-        message = "Sluice plans the restore"
+        message = "Sluice is planning the restore"
         return RestoreReport(RestoreStatus(phase=RestorePhase.PENDING, kafka_id=current.kafka_id, message=message))
 
     async def _withdraw(self, current: RestorePass) -> RestoreReport:
@@ -195,7 +195,7 @@ class RestoreActions:
         existing = {name: topic for name, topic in found.items() if record.topic_ids.get(name, topic.id) == topic.id}
         if not is_abandoned:
             if gone := sorted(record.topic_ids.keys() - existing.keys()):
-                raise block_restore(f"somebody deleted {join_some(gone)} during the restore")
+                raise block_restore(f"{name_items('topic', gone, 'were')} deleted during the restore")
             await require_no_other_writer(current, existing, positions)
             if (lacking := consent.ask_for_further_holes(current.restore_from, record.plan, positions)) is not None:
                 return reports.report_missing_consent(record.status, record.plan, positions, (), lacking)
@@ -211,8 +211,9 @@ class RestoreActions:
         known = self._known[current.cluster.key]
         lost = sorted(map(str, known.record.plan.ranges.keys() - known.positions.keys()))
         raise block_restore(
-            f"the workers' positions in {join_some(lost)} are gone: somebody deleted the topic or group"
-            f" {current.run_name}, or they expired. Going on could restore records twice"
+            f"the restore's progress in {join_some(lost)} is lost, because the topic or the consumer group"
+            f" {current.run_name} was deleted, or the group's offsets expired. Sluice doesn't continue, because it"
+            " could restore records twice"
         )
 
     async def _show_result(self, current: RestorePass) -> RestoreReport:

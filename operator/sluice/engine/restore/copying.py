@@ -84,9 +84,9 @@ def require_room(plan: RestorePlan) -> None:
     sample = build_assignment(plan, "", "", KafkaAccess(()), ids, dict.fromkeys(ids, 2**30))
     if len(encode_assignment(sample)) > _LARGEST_ASSIGNMENT:
         raise block_restore(
-            f"one restore can't copy {format_count(len(sample.routes), 'topic')} with"
-            f" {format_count(len(sample.slices), 'partition')}."
-            " Remove spec.restoreFrom, and copy the topics by ReplayJobs with source.archive"
+            f"{format_count(len(sample.routes), 'topic')} with {format_count(len(sample.slices), 'partition')} are too"
+            " many for one restore. Remove spec.restoreFrom, and copy the topics with ReplayJobs that use"
+            " source.archive"
         )
 
 
@@ -151,7 +151,7 @@ class RestoreWorkers:
         repository = await context.archives.open(archive, tuple(skipped))
         if (found := repository.identity.archive_id) != plan.archive_id:
             raise block_restore(
-                f"{archive.key} leads to archive {found}, but the restore began with archive {plan.archive_id}."
+                f"{archive.key} now refers to archive {found}, but the restore started with archive {plan.archive_id}."
                 " Correct spec.restoreFrom.archive, or the Archive's spec.storage"
             )
         # With the writer's ServiceAccount, which may be the way into the bucket.
@@ -168,8 +168,8 @@ class RestoreWorkers:
             cause, *remedies = state.failure[1].rstrip(".").split(". ")
             why = ". ".join([cause, *(remedy for remedy in remedies if "ReplayJob" not in remedy)])
             raise block_restore(
-                f"{_name_template(why)}. Once that is mended, delete Job {workers.objects.job}: new workers"
-                " continue after the last restored record"
+                f"{_name_template(why)}. After you have fixed this, delete Job {workers.objects.job}. New workers will"
+                " then continue after the last restored record"
             )
         compacted = choose_compaction_limits(plan, prepared.configs, all_held_topics(context.index).within(key))
         options = RestoreOptions(tuple(sorted(skipped)), compacted, self._count_keys(workers.template))
@@ -205,7 +205,7 @@ class RestoreWorkers:
         moved, outage = known[1:] if known and known[0] == left else (self._context.clock(), None)
         outage = find_outage(self._jobs.pods.last_observation(key).exits, outage, moved)
         self._moved[key] = left, moved, outage
-        return f"the workers keep trying: {outage.message}" if outage else ""
+        return f"the workers are retrying: {outage.message}" if outage else ""
 
     async def _prepare(self, current: RestorePass, record: RestoreRecord, workers: WorkerSet) -> _PreparedWorkers:
         async def connect(_: WorkerCluster) -> KafkaAdmin:
@@ -236,7 +236,9 @@ class RestoreWorkers:
         kube, objects = self._context.kube, workers.objects
         if (job := await find_worker_job(kube, objects)) is not None and not has_archive_access(job):
             await delete_worker_job(kube, objects)
-            message = "the workers of an earlier release were stopped: new ones continue from the committed positions"
+            message = (
+                "Sluice stopped the workers of an earlier release. New workers continue after the last restored record"
+            )
             workers.publish_event(self._context, "Normal", message)
         if job is None or not has_archive_access(job):
             await delete_grant(kube, objects)

@@ -36,7 +36,8 @@ async def _read_topic(catalog: Catalog, topic: TopicAtPoint, commit: int) -> Top
     }
     if short := [n for n, (_, end) in ranges.items() if n not in extents or extents[n].end < end]:
         raise DamagedArchiveError(
-            f"the archive ends before its restore point in {topic.name}-{short[0]}: verify it, or choose another point"
+            f"the archived records of {topic.name}-{short[0]} end before the restore point. Verify the archive, or"
+            " choose another restore point"
         )
     found = await assess_topic(catalog, commit, topic)
     # Runs that begin before the range, or that later bases fill it with, are read only in part.
@@ -79,9 +80,9 @@ async def warn_of_lost_exactness(current: RestorePass, plan: RestorePlan, positi
         return []
     return [
         (
-            f"since the restore was planned, the archive has lost its exact copy of the compacted"
-            f" {name_items('topic', inexact)}, by expiry or damage. If workers read it after that, keys that changed"
-            " near or after the point may be missing, have an older value, or be back after their deletion"
+            f"the archive's exact copy of the compacted {name_items('topic', inexact)} expired or was damaged after"
+            " the restore was planned. If the workers hadn't read it yet, keys that changed around or after the"
+            " restore point may be missing or have an older value, and deleted keys may have reappeared"
         )
     ]
 

@@ -28,8 +28,8 @@ async def check_room(current: RestorePass, plan: RestorePlan, existing: Mapping[
     disks = await _read_disks(current)
     if disks and (silent := sorted(set(brokers) - {disk.broker for disk in disks})):
         message = (
-            f"broker {silent[0]} doesn't answer, so Sluice can't check that the restore fits. It begins by itself when"
-            " all brokers have reported their disks"
+            f"broker {silent[0]} isn't responding, so Sluice can't check whether the restore fits on the disks. The"
+            " restore starts automatically when all brokers have reported their free disk space"
         )
         raise WaitingError(Reason.KAFKA_UNREACHABLE, message)
     return judge_room(plan, replicas, brokers, disks, external=external)

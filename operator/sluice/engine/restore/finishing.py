@@ -78,7 +78,8 @@ async def require_no_other_writer(
     mixed |= {at for at, of in (await admin.describe_producers(list(ends))).items() if has_other_producer(of, others)}
     if mixed:
         raise block_restore(
-            f"somebody else has written to {join_some(sorted(map(str, mixed)))} during the restore. Stop that producer"
+            f"another producer has written to {join_some(sorted(map(str, mixed)))} during the restore. Stop that"
+            " producer"
         )
 
 
@@ -105,7 +106,7 @@ async def finish_restore(
     await run("update the ledger", _update_ledger(current, plan, restored, positions))
     await run("look for deletion windows", _warn_of_windows(current, topics))
     await run("set the groups' offsets", _commit_groups(current, translate_groups(plan, positions, existing)))
-    await run("give the topics their settings", apply_final_settings(current, topics, existing))
+    await run("apply the topics' settings", apply_final_settings(current, topics, existing))
     return warnings
 
 
@@ -138,7 +139,10 @@ async def _update_ledger(
         state, why = entry.state, entry.refusal
         if state is LedgerState.STARTED:
             state = LedgerState.LOST
-            why = f"this replay was under way when its cluster was lost, and restored as of {point} with other offsets"
+            why = (
+                f"this replay was in progress when its cluster was lost. The cluster was restored as of {point}, with"
+                " different offsets"
+            )
         elif state is LedgerState.COMPLETED and restored.has_lost(datetime.fromisoformat(entry.at)):
             whole = point if plan.held_back_ms is None else format_ms(plan.held_back_ms)
             why = (
@@ -162,8 +166,8 @@ async def _warn_of_windows(current: RestorePass, topics: Sequence[RestoredTopic]
         return []
     return [
         (
-            f"{name_items('topic', names, 'were')} to be deleted after a deletion window, and may now keep all records"
-            " for ever: apply each Topic, and delete it again"
+            f"{name_items('topic', names, 'were')} due to be deleted after a deletion window, but may now keep all"
+            " records indefinitely. For each of these topics, apply its Topic object and then delete that object again"
         )
     ]
 
@@ -178,21 +182,27 @@ async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]
     warnings = []
     with_hold = all_held_topics(current.context.index).within(cluster.key)
     if held := [name for name in marker_acls.list_held_topics(plan) if name not in with_hold]:
-        warnings.append(f"{name_items('topic', held, 'are')} held, so all records stay: apply their RetentionHolds")
+        warnings.append(
+            f"{name_items('topic', held, 'are')} under a retention hold, so all records are kept. Apply the"
+            " RetentionHold objects again"
+        )
     try:
         await admin.create_acls(sorted(marker_acls.choose_acls(plan, revoked, external=external)))
     except KafkaRefusedError as error:
         if error.code not in NO_ACLS:
             raise
-        warnings.append("this Kafka has no ACLs, so it can't remember the revoked passwords of passwordSecretRef")
+        warnings.append(
+            "this Kafka cluster doesn't support ACLs, so Sluice can't record which passwords from passwordSecretRef"
+            " were revoked"
+        )
     if external and (logins := sorted(last.successor for last in revoked.values() if login_stem(last.successor))):
         passwords = await admin.describe_passwords(logins)
         for login in logins:
             await set_placeholder(admin, login, ObservedUser(frozenset(), passwords.get(login, {}), {}))
     if revoked and not (cluster.spec.keys is not None if external else cluster.status.logins):
         why = (
-            f"{name_items('user', sorted(revoked), 'were')} revoked, and without spec.keys this cluster would accept"
-            " revoked credentials from a backup: set keys: {}"
+            f"the credentials of {name_items('user', sorted(revoked))} were revoked, but without spec.keys this"
+            " cluster would accept revoked credentials from a backup. In the MessagingCluster's spec, set keys: {}"
         )
         if cluster.spec.restore_from is not None:
             raise block_restore(why)
@@ -216,7 +226,7 @@ async def audit_restore_start(current: RestorePass, record: RestoreRecord) -> No
     entries.append(AuditEntry(AuditFact.STARTED, started, at=start))
     entries, cluster = [_name_run(current, record, entry) for entry in entries], current.cluster
     await current.context.audit.write(
-        cluster, cluster, current.admin, entries, "the restore begins when it is recorded"
+        cluster, cluster, current.admin, entries, "the restore can't start until it is recorded in the audit log"
     )
 
 
@@ -226,7 +236,9 @@ async def audit_restore_end(current: RestorePass, record: RestoreRecord, result:
     end = AuditFact.COMPLETED if is_complete else AuditFact.CANCELLED
     entry = _name_run(current, record, AuditEntry(end, {"message": result.message, "warnings": result.warnings}))
     if is_complete:
-        await context.audit.write(cluster, cluster, current.admin, [entry], "the restore ends when it is recorded")
+        await context.audit.write(
+            cluster, cluster, current.admin, [entry], "the restore can't finish until it is recorded in the audit log"
+        )
     else:
         await context.audit.try_write([(cluster, entry)], cluster, current.admin)
 

@@ -40,7 +40,8 @@ from sluice.plan.times import format_ms, format_time, to_utc
 def refuse_restore(current: RestorePass, why: str) -> RestoreStatus:
     """The status of a cluster that goes on as it was."""
     message = (
-        f"spec.restoreFrom is refused, and has no effect: {why}. Remove it, and create another MessagingCluster with it"
+        f"spec.restoreFrom is refused and has no effect: {why}. Remove the field, and create a new MessagingCluster to"
+        " restore into"
     )
     return RestoreStatus(phase=RestorePhase.REFUSED, kafka_id=current.kafka_id, message=message)
 
@@ -53,10 +54,13 @@ async def explain_use(current: RestorePass) -> str | None:
     topics = await current.admin.describe_topics(None if current.was_open else JOURNAL)
     written = await current.find_written(topic for name, topic in topics.items() if is_restorable(name))
     if written and (written != {audit.TOPIC} or await _has_audited_others(current)):
-        return f"this Kafka is in use, since {name_items('topic', sorted(written), 'have')} had records"
+        return (
+            "this Kafka cluster is already in use, because records have been written to"
+            f" {name_items('topic', sorted(written))}"
+        )
     users = current.context.index.of_cluster(current.cluster.key, "User") if current.was_open else ()
     if any((user.get("status") or {}).get("clusterId") == current.kafka_id for user in users):
-        return "this Kafka is in use, since Users have got credentials for it"
+        return "this Kafka cluster is already in use, because Users have credentials for it"
     return None
 
 
@@ -83,7 +87,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     archived = {topic.topic_id for topic in newest.point.topics}
     present = await current.admin.describe_topics([topic.name for topic in newest.point.topics])
     if any(topic.id in archived for topic in present.values()):
-        return refuse_restore(current, f"this is the Kafka that {archive.key} has archived")
+        return refuse_restore(current, f"this is the original Kafka cluster that {archive.key} has archived")
     facts: dict[str, Any] = {"kafka_id": current.kafka_id, "archive_id": archive_id, "newest_commit": newest.commit}
     if (why := frozen_plan.explain_missing_consent(spec, chosen, newest)) is not None:
         return RestoreStatus(phase=RestorePhase.PENDING, message=why, **facts)
@@ -144,7 +148,8 @@ async def _find_points(
             newest = await catalog.read_commit(seen)
     if newest is None or newest.point is None:
         raise block_restore(
-            f"{archive.key} has no restore point. Check its spec.storage, or remove spec.restoreFrom to begin empty"
+            f"{archive.key} has no restore point. Check its spec.storage, or remove spec.restoreFrom to start with an"
+            " empty cluster"
         )
     latest = NumberedPoint(newest.number, newest.point, find_compacted_topics(newest))
     if spec.time is None or time_ms is None:
@@ -153,7 +158,8 @@ async def _find_points(
     if chosen is None or chosen.point is None:
         raise block_restore(
             f"{archive.key} has no restore point at or before {format_time(to_utc(spec.time))}. Set a later"
-            f" spec.restoreFrom.time, or remove it to restore the newest point, of {format_ms(newest.point.time_ms)}"
+            " spec.restoreFrom.time, or remove that field to use the newest restore point, from"
+            f" {format_ms(newest.point.time_ms)}"
         )
     return NumberedPoint(chosen.number, chosen.point, find_compacted_topics(chosen)), latest
 
@@ -164,11 +170,14 @@ def _warn_of_archive(
     names = head.names if head else {}
     warnings = []
     if newer := sorted(name for id_, name in names.items() if id_ not in restored and is_restorable(name)):
-        warnings.append(f"the archive has {name_items('topic', newer)} from after the point, which Sluice leaves out")
+        warnings.append(
+            f"Sluice doesn't restore {name_items('topic', newer)}, which the archive has only from after the restore"
+            " point"
+        )
     if (own := archive.spec.cluster_ref.name) != current.cluster.name:
         warnings.append(
-            f"this is a rehearsal, since {archive.key} belongs to MessagingCluster {own}: it doesn't archive this"
-            " cluster"
+            f"this restore is a rehearsal, because {archive.key} belongs to MessagingCluster {own}. That Archive won't"
+            " archive the restored cluster"
         )
     return warnings
 
@@ -212,7 +221,7 @@ def _approve(
     if ruling.waits is not None:
         configs = {topic.name: topic.config for topic in plan.topics}
         warnings = [*status.warnings, *warn_of_expiry(plan.topics, configs, context.archives.read_clock_ms())]
-        message = f"the restore of {plan.describe()} waits: {ruling.waits}"
+        message = f"the restore of {plan.describe()} is waiting: {ruling.waits}"
         return status.model_copy(
             update={"phase": RestorePhase.AWAITING_APPROVAL, "message": message, "warnings": warnings}
         )

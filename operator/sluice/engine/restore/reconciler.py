@@ -41,8 +41,8 @@ _PLAN_AGAIN_SECONDS: Final = 15.0
 _NO_KAFKA: Final = (Reason.KAFKA_UNREACHABLE, Reason.CREATING_NODES)
 _PASSING: Final = (Reason.BUCKET_UNREACHABLE, Reason.KEY_MANAGER_UNREACHABLE)
 _WAYS_OUT: Final = (
-    "If the restore can't finish, remove spec.restoreFrom to keep what it has restored. Or, to begin again, delete the"
-    f" restored topics and then topic {RECORD_TOPIC}"
+    "If the restore can't finish, remove spec.restoreFrom to keep the records that are restored so far. Or, to start"
+    f" over, delete the restored topics and then the topic {RECORD_TOPIC}"
 )
 
 
@@ -120,7 +120,9 @@ class ClusterRestores:
         # Any status of a restore makes those objects wait. They aren't stopped before Sluice has looked into Kafka.
         unchanged = previous
         if previous is None and not was_open:
-            unchanged = RestoreStatus(phase=RestorePhase.PENDING, message="the restore waits for Kafka")
+            unchanged = RestoreStatus(
+                phase=RestorePhase.PENDING, message="the restore is waiting for Kafka to become available"
+            )
         if not status.cluster_id or not _has_kafka(status):
             await self.withdraw_unused_key(cluster)
             return _RestoreOutcome(unchanged)
@@ -187,8 +189,9 @@ class ClusterRestores:
             self._whole[cluster.key] = cluster.uid, kafka_id
             return None
         message = (
-            "this Kafka is only half restored, so keep clients away. Unless another MessagingCluster is restoring it,"
-            " set spec.restoreFrom again. Then let the restore finish, or remove that field to abandon it"
+            "this Kafka cluster is only partly restored, so don't let clients use it. Unless another MessagingCluster"
+            " is restoring it, set spec.restoreFrom again. Then let the restore finish, or remove that field to"
+            " abandon it"
         )
         return RestoreStatus(phase=RestorePhase.PENDING, archive_id=record.plan.archive_id, message=message)
 

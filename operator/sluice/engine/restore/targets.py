@@ -42,8 +42,9 @@ async def find_lifted_settings(current: RestorePass) -> dict[str, str]:
             lifted[key] = value
         elif key in targets.NEEDED:
             raise block_restore(
-                f"this Kafka refuses {key}={value} for topics, so it could delete or change records during the restore."
-                f" Have its administrators allow that, or restore into another Kafka: {error}"
+                f"this Kafka cluster rejects the topic setting {key}={value}, so it could delete or change records"
+                " during the restore. Ask its administrators to allow the setting, or restore into another Kafka"
+                f" cluster: {error}"
             )
     return lifted
 
@@ -93,7 +94,9 @@ async def create_targets(current: RestorePass, plan: RestorePlan) -> dict[str, s
         _raise_first(await admin.create_topics(new))
         existing = await admin.describe_topics([topic.name for topic in plan.topics])
     if late := [topic.name for topic in plan.topics if topic.name not in existing]:
-        raise WaitingError(Reason.RESTORING, f"brokers don't know the new {name_items('topic', late)} yet")
+        raise WaitingError(
+            Reason.RESTORING, f"Sluice is waiting for the brokers to report the new {name_items('topic', late)}"
+        )
     return {name: found.id for name, found in existing.items()}
 
 
@@ -125,7 +128,9 @@ async def apply_final_settings(
     for name, config in after.items():
         changed = changes.get(name, {})
         if any(now.overridden for key, now in config.items() if key in changed and changed[key] is None):
-            raise WaitingError(Reason.RESTORING, f"brokers don't know the settings of topic {name} yet")
+            raise WaitingError(
+                Reason.RESTORING, f"Sluice is waiting for the brokers to report the settings of topic {name}"
+            )
         effective[name] = {key: now.value for key, now in config.items() if now.value is not None}
         effective[name] |= {key: value for key, value in changed.items() if value is not None}
     now_ms = int(current.context.clock().timestamp() * 1000)

@@ -185,13 +185,14 @@ class OpenArchives:
         # Whoever writes the spec chooses the bucket, and the server that gets the signed requests.
         if not for_pod and archive.namespace not in self._context.settings.cloud_identity_namespaces:
             raise errors.BucketRefusedError(
-                f"Archives in namespace {archive.namespace} may not use the operator's cloud identity. Add the"
-                " namespace to the chart's value cloudIdentity.namespaces, or set spec.storage.secretName"
+                f"Archives in namespace {archive.namespace} aren't allowed to use the operator's cloud identity. Add"
+                " the namespace to the Helm value cloudIdentity.namespaces, or set spec.storage.secretName"
             )
         if not for_pod and storage.endpoint and not may_get_identity(storage.url, storage.endpoint):
             raise errors.BucketRefusedError(
-                f"{storage.endpoint} isn't the cloud's own server over HTTPS, and would get a token of the operator's"
-                " identity. Correct spec.storage.endpoint, or set spec.storage.secretName"
+                f"{storage.endpoint} isn't an official HTTPS endpoint of the cloud provider, so Sluice won't send it a"
+                " token for the operator's cloud identity. Correct spec.storage.endpoint, or set"
+                " spec.storage.secretName"
             )
         return BucketAddress(storage.url, storage.endpoint, storage.region, ca=ca, ambient_identity=True)
 
@@ -201,11 +202,13 @@ class OpenArchives:
         if status.archive_id is not None and (identity is None or identity.archive_id != status.archive_id):
             found = "no archive" if identity is None else f"archive {identity.archive_id}"
             raise errors.ForeignBucketError(
-                f"{store.url} has {found}, but it had archive {status.archive_id}. Correct spec.storage, or put the"
-                f" objects back from a copy of the bucket. {_ACCEPT}"
+                f"{store.url} contains {found}, but it previously contained archive {status.archive_id}. Correct"
+                f" spec.storage, or put the objects back from a copy of the bucket. {_ACCEPT}"
             )
         if identity is None or (status.archive_id is None and await is_unfinished(store)):
-            raise NoArchiveError(f"{store.url} has no archive. If it should have one, correct the Archive's storage")
+            raise NoArchiveError(
+                f"{store.url} doesn't contain an archive. If it should, correct the Archive's spec.storage"
+            )
 
         repository = await ArchiveRepository.open(
             store, self.make_root_key(access), self.read_clock_ms, damaged=damaged
@@ -217,8 +220,8 @@ class OpenArchives:
             is_there = head is not None and head.number >= seen.number
             if not is_there or (await repository.catalog.read_commit(seen.number)).digest != seen.hash:
                 raise errors.DamagedArchiveError(
-                    f"{store.url} had commit {seen.number} with the hash {seen.hash[:12]}, which is"
-                    f" {'replaced' if is_there else 'gone'}. Put commits/ back from a copy of the bucket. {_ACCEPT}"
+                    f"archive commit {seen.number} (hash {seen.hash[:12]}) in {store.url} has been"
+                    f" {'replaced' if is_there else 'deleted'}. Put commits/ back from a copy of the bucket. {_ACCEPT}"
                 )
         return repository
 
@@ -226,7 +229,7 @@ class OpenArchives:
         found = await self._context.kube.get("v1", "Secret", archive.namespace, name)
         if found is None:
             is_lost_key = name == archive.spec.encryption.secret_name and archive.status.archive_id
-            how = " from your copy of the root key, since a new key can't open the archive" if is_lost_key else ""
+            how = " from your copy of the root key (a new key can't decrypt the archive)" if is_lost_key else ""
             raise error(f"Secret {name} of {archive.key} doesn't exist: create it{how}, or correct its name")
         return {key: b64decode(value) for key, value in (found.get("data") or {}).items()}
 
@@ -236,5 +239,8 @@ class OpenArchives:
         if reference is None:
             return None
         if not (value := (await self._read_secret(archive, reference.name, error)).get(reference.key)):
-            raise error(f"Secret {reference.name} of {archive.key} has no {reference.key}: add it")
+            raise error(
+                f"Secret {reference.name} of {archive.key} doesn't contain the key {reference.key}. Add that key to"
+                " the Secret"
+            )
         return value.decode(errors="replace")

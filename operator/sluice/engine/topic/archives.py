@@ -28,8 +28,8 @@ def describe_archived_copy(scan: TopicScan, topic: Topic, former_id: str) -> str
     for archive in list_archives(scan):
         if archive.namespace == scan.cluster.namespace and may_have_records(archive, name, labels, None):
             return (
-                f"Its former records are gone from Kafka. To copy back those that {archive.key} has, run: kubectl"
-                f" sluice replay create NAME -n {archive.namespace} --cluster {scan.cluster.name} --archive"
+                f"The previous topic's records are no longer in Kafka. To copy them back from {archive.key}, run:"
+                f" kubectl sluice replay create NAME -n {archive.namespace} --cluster {scan.cluster.name} --archive"
                 f" {archive.name} --source {name} --topic-id={former_id} --target {name}"
             )
     return None

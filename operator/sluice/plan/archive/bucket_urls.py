@@ -34,7 +34,9 @@ def parse_bucket_url(url: str) -> BucketLocation:
     path = [part for part in parts.path.split("/") if part]
     cloud, bucket, region, account = _SCHEMES.get(parts.scheme), parts.netloc, None, None
     if parts.query or parts.fragment or parts.password:
-        raise ValueError("the bucket's URL has a query or a password. Remove it, and put credentials in a Secret")
+        raise ValueError(
+            "the bucket's URL contains a query string or a password. Remove it, and put the credentials in a Secret"
+        )
     if cloud == "Azure" and (azure := _AZURE_HOST.fullmatch(parts.hostname or "")):
         bucket, account = parts.username or "", azure[1]
     elif parts.scheme == "https" and (azure := _AZURE_HOST.fullmatch(parts.netloc.lower())):
@@ -44,15 +46,18 @@ def parse_bucket_url(url: str) -> BucketLocation:
     elif parts.scheme == "https" and parts.netloc.lower() in ("storage.googleapis.com", "storage.cloud.google.com"):
         cloud, bucket = "GCS", ""
     elif parts.scheme in ("http", "https") or (cloud and re.search(r":|\.amazonaws\.com$", bucket)):
-        raise ValueError(f"the bucket's URL names a server. {_FORMS}, and set endpoint to the server's URL")
+        raise ValueError(f"the bucket's URL contains a server address. {_FORMS}, and set endpoint to the server's URL")
     elif cloud is None or not bucket:
-        raise ValueError(f"the bucket's URL names no store or no bucket. {_FORMS}")
+        raise ValueError(f"the bucket's URL doesn't specify a supported storage service and a bucket. {_FORMS}")
     if not bucket and path:
         bucket = path.pop(0)
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]*", bucket):
-        raise ValueError(f"the bucket's URL has no valid name of a bucket. {_FORMS}")
+        raise ValueError(f"the bucket's URL doesn't contain a valid bucket name. {_FORMS}")
     if not all(re.fullmatch(r"[A-Za-z0-9._=-]+", part) and part.strip(".") for part in path):
-        raise ValueError("the bucket's prefix has a part that stores treat differently. Use letters, digits and ._=-/")
+        raise ValueError(
+            "the bucket's prefix contains a part that isn't portable between storage services. Use only letters,"
+            " digits and ._=-/"
+        )
     return BucketLocation(cloud, bucket, "/".join(path), region, account)
 
 
@@ -62,9 +67,9 @@ def parse_endpoint(endpoint: str) -> str:
     parts = urlsplit(text if "://" in text else f"https://{text}")
     server = re.fullmatch(r"(?:[A-Za-z0-9._-]+|\[[0-9a-fA-F:]+\])(?::([0-9]+))?", parts.netloc)
     if parts.scheme not in ("http", "https") or not server or int(server[1] or 0) > 65535 or " " in parts.path:
-        raise ValueError("the endpoint isn't a server's URL. Set it to https://HOST:PORT, without credentials")
+        raise ValueError("the endpoint isn't a valid server URL. Set it to https://HOST:PORT, without credentials")
     if parts.query or parts.fragment:
-        raise ValueError("the endpoint has a query. Remove it, and put credentials in a Secret")
+        raise ValueError("the endpoint contains a query string. Remove it, and put the credentials in a Secret")
     return f"{parts.scheme}://{parts.netloc}{parts.path.rstrip('/')}"
 
 

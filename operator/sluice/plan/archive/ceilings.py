@@ -37,9 +37,9 @@ class TopicCeiling(NamedTuple):
         other = f", or archive it with keep: {room // _DAY_MS}d or less" if room > 0 else ""
         needed = -(-(self.in_kafka_ms + milliseconds(keep) + SLACK_MS) // _DAY_MS)
         return (
-            f"retention class {self.class_} has atMost: {self.at_most}, but a record can stay"
-            f" {in_short(self.in_kafka_ms)} in Kafka, and then {keep} and {in_short(SLACK_MS)} in the archive. Set"
-            f" atMost: {needed}d or more{other}"
+            f"retention class {self.class_} has atMost: {self.at_most}, but a record can remain in Kafka for"
+            f" {in_short(self.in_kafka_ms)}, and then in the archive for {keep} plus {in_short(SLACK_MS)} until it is"
+            f" deleted. Set atMost: {needed}d or more{other}"
         )
 
 
@@ -77,7 +77,7 @@ def _list_ceilings(cluster: Cluster, parts: Iterable[Mapping[str, Any]]) -> Iter
 def describe_broken_ceiling(archive: Key, name: str) -> str:
     """The message for a topic whose archived records stay beyond its ``atMost``."""
     return (
-        f"{archive} has records of topic {name} that stay longer than the atMost of its class, since they were archived"
-        " before that applied, or can't expire. They go at the end of the Archive's keep. To be rid of them earlier,"
-        " lower that"
+        f"{archive} contains records of topic {name} that are kept for longer than the atMost of the topic's retention"
+        " class, because they were archived before that limit applied, or because they can't expire. They are deleted"
+        " when the Archive's keep period ends. To delete them earlier, lower the Archive's spec.keep"
     )

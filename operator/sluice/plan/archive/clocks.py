@@ -11,8 +11,8 @@ from sluice.plan.text import format_count
 MOST_SKEW_MS: Final = 120_000
 """Clocks that differ by more count as wrong."""
 _REMEDY: Final = (
-    "Correct the clock of the writer's or the operator's node, whichever is wrong. Once both are right, a running"
-    " writer returns to the present time by itself, within a few minutes"
+    "Correct the clock of the Kubernetes node that runs the archive writer or the operator, whichever is wrong. A"
+    " running writer then returns to the correct time automatically within a few minutes"
 )
 
 
@@ -65,11 +65,15 @@ def explain_clock_skew(
     if head is None:
         return None
     if (latest := max(head.time_ms, point_ms or 0)) - now_ms > MOST_SKEW_MS:
-        return f"the archive is dated {_format_skew(latest - now_ms)} ahead of the operator's clock. {_REMEDY}"
+        return (
+            f"the archive's latest timestamps are {_format_skew(latest - now_ms)} ahead of the operator's clock."
+            f" {_REMEDY}"
+        )
     if is_writer_behind:
         return (
-            f"the writer dates new commits {_format_skew(now_ms - head.time_ms)} behind the operator's clock. Correct"
-            " the clock of the writer's or the operator's node, whichever is wrong"
+            f"the timestamps of new archive commits are {_format_skew(now_ms - head.time_ms)} behind the operator's"
+            " clock. Correct the clock of the Kubernetes node that runs the archive writer or the operator, whichever"
+            " is wrong"
         )
     return head.stuck.get(WRITER_CLOCK)
 
@@ -78,12 +82,13 @@ def describe_writer_skew(skew_ms: int) -> str:
     """The writer's own sentence while it doesn't use its node's clock, which is ``skew_ms`` ahead or behind."""
     if skew_ms > 0:
         return (
-            f"the writer's clock has jumped {_format_skew(skew_ms)} ahead, so restore points pause for up to a minute."
-            " Unless the writer's node was suspended for that long, correct its clock"
+            f"the archive writer's clock has jumped {_format_skew(skew_ms)} ahead, so no restore points are created"
+            " for up to a minute. Correct the clock of the writer's Kubernetes node, unless the node was suspended for"
+            " that long"
         )
     return (
-        f"the writer's clock is {_format_skew(-skew_ms)} behind the archive's last commit, so the writer counts on from"
-        f" that commit's time. {_REMEDY}"
+        f"the archive writer's clock is {_format_skew(-skew_ms)} behind the last archive commit, so the writer"
+        f" calculates the time from that commit instead of using its clock. {_REMEDY}"
     )
 
 

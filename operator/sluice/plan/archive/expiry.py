@@ -70,7 +70,11 @@ def plan_expiry(
 def describe_kept_for_points(expiry: ArchiveExpiry) -> str:
     """A sentence on the topics that stay beyond ``keep`` as planned; empty if there are none."""
     topics = format_count(len(expiry.for_points), "topic")
-    return f"older records of {topics} stay while restore points within keep have them" if expiry.for_points else ""
+    return (
+        f"records of {topics} are kept beyond spec.keep, because restore points that haven't expired yet need them"
+        if expiry.for_points
+        else ""
+    )
 
 
 def find_replayed_topics(jobs: Iterable[Body], archive_id: str) -> dict[str, Key]:

@@ -20,8 +20,8 @@ _SILENCE: Final = timedelta(minutes=2)
 _MILLISECOND: Final = timedelta(milliseconds=1)
 GAP_CAUSES: Final = {
     GapCause.EXPIRED: "Kafka deleted them before they were archived",
-    GapCause.COMPACTED: "Kafka may have removed tombstones there before they were archived",
-    GapCause.REPLACED: "Kafka lost them in an unclean election",
+    GapCause.COMPACTED: "Kafka may have removed tombstones from them before they were archived",
+    GapCause.REPLACED: "Kafka lost them in an unclean leader election",
 }
 
 
@@ -61,7 +61,11 @@ def assess_writer(writer: ObservedWriter, late_after: timedelta, now: datetime) 
         return Reason.CLOCK_SKEW, skew
     if head is not None and point is not None and now - read_time(point.time_ms) < late_after:
         return _assess_held_back(head, point, late_after, now)
-    cost = f"the newest restore point is of {format_time(taken)}" if taken else "this Kafka has no restore point yet"
+    cost = (
+        f"the newest restore point is from {format_time(taken)}"
+        if taken
+        else "this Kafka cluster has no restore point yet"
+    )
     wrote, silence = read_time(head.time_ms) if head else None, min(_SILENCE, late_after)
     # Each writer begins with an empty commit, also one that is about to fail again.
     moved = wrote if head is not None and (head.chunks or head.stuck) else taken
@@ -70,10 +74,13 @@ def assess_writer(writer: ObservedWriter, late_after: timedelta, now: datetime) 
     if head is not None and wrote is not None and now - wrote < silence:
         if head.stuck:
             return Reason.PARTITIONS_STUCK, f"{cost}: {describe_stuck(head.stuck)}"
-        return Reason.PROGRESSING, f"{cost}: the writer is catching up"
+        return Reason.PROGRESSING, f"{cost}: the archive writer is catching up"
     if abs(now - writer.since) < _SILENCE:
-        return Reason.PROGRESSING, f"{cost}: the writer is starting"
-    return Reason.ARCHIVE_BEHIND, f"{cost}, and the writer commits nothing: its log says why"
+        return Reason.PROGRESSING, f"{cost}: the archive writer is starting"
+    return (
+        Reason.ARCHIVE_BEHIND,
+        f"{cost}, and the archive writer isn't saving any progress. Check the writer's log for the cause",
+    )
 
 
 def _assess_held_back(
@@ -83,9 +90,10 @@ def _assess_held_back(
         return Reason.READY, ""
     told = {place: head.stuck[place] for place in overdue if place in head.stuck}
     return Reason.PARTITIONS_STUCK, (
-        f"restore points have {name_items('partition', name_partitions(point, overdue))}, and all groups' offsets, only"
-        f" as of {format_ms(point.complete_ms)}: {describe_stuck(told) if told else 'a transaction is open'}. If"
-        " transactions are meant to take that long, raise spec.lateAfter"
+        f"restore points include {name_items('partition', name_partitions(point, overdue))} and the committed offsets"
+        f" of all groups only up to {format_ms(point.complete_ms)}:"
+        f" {describe_stuck(told) if told else 'a transaction is open'}. If your transactions are meant to take this"
+        " long, increase spec.lateAfter"
     )
 
 
@@ -112,10 +120,10 @@ def assess_selection(selection: ArchiveSelection, last: ArchiveCommit | None) ->
     followed = selection.names.keys() & {place.topic_id for place in last.positions}
     if not (new := followed - {topic.topic_id for topic in last.point.topics}):
         return Reason.APPLIED, ""
-    lack = f"restore points lack {name_items('topic', sorted(selection.names[topic_id] for topic_id in new))}"
+    lack = f"restore points don't include {name_items('topic', sorted(selection.names[topic_id] for topic_id in new))}"
     if stuck := {place: why for place, why in last.stuck.items() if place.topic_id in new}:
         return Reason.TOPICS_LEFT_OUT, f"{lack}: {describe_stuck(stuck)}"
-    return Reason.PROGRESSING, f"{lack} until the writer has caught up with Kafka there"
+    return Reason.PROGRESSING, f"{lack} yet, because the archive writer is still copying existing records"
 
 
 def _in_ms(moment: datetime) -> int:
@@ -128,9 +136,12 @@ def describe_gaps(gaps: Iterable[Gap], names: Mapping[str, str]) -> str:
         return ""
     gap, topics = listed[-1], sorted({names.get(each.place.topic_id, each.place.topic_id) for each in listed})
     name = f"{names.get(gap.place.topic_id, gap.place.topic_id)}-{gap.place.partition}"
-    remedy = ". To keep records until they are archived, name the writer's group in a Topic's retention.untilConsumedBy"
+    remedy = (
+        ". To keep records in Kafka until they are archived, add the archive writer's consumer group to the Topic's"
+        " retention.untilConsumedBy"
+    )
     return (
         f"the archive has {format_count(len(listed), 'gap')} in {join_some(topics)}, such as offsets {gap.first} to"
-        f" {gap.end - 1} of {name}: {GAP_CAUSES[gap.cause]}. Replays and restores tell each gap that they meet"
+        f" {gap.end - 1} of {name}: {GAP_CAUSES[gap.cause]}. Replays and restores report every gap that affects them"
         + (remedy if any(each.cause is GapCause.EXPIRED for each in listed) else "")
     )

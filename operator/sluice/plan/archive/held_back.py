@@ -40,8 +40,9 @@ def warn_of_held_back(point: RestorePoint) -> list[str]:
         return []
     return [
         (
-            f"{name_items('partition', names, 'end')} before an open transaction, and may lack records from"
-            f" {format_ms(point.complete_ms)} on. All groups get their offsets of that time, so that none skips a"
-            " record whose output is lost: consumers repeat what they have read since"
+            f"{name_items('partition', names, 'end')} before an open transaction, and may be missing records from"
+            f" {format_ms(point.complete_ms)} onward. All consumer groups are restored to their committed offsets of"
+            " that time, so that no group skips a record whose output was lost. Consumers will process the records"
+            " since that time again"
         )
     ]

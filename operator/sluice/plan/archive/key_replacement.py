@@ -41,10 +41,12 @@ def parse_key_request(text: str) -> KeyRequest:
             try:
                 days = [date.fromisoformat(day).isoformat() for day in (first, *(more or [first]))]
             except ValueError:
-                raise ValueError(f"{wrong} has something else than days after the topic: write 2027-01-31") from None
+                raise ValueError(
+                    f"{wrong} has an invalid date after the topic name. Write dates like 2027-01-31"
+                ) from None
             return KeyRequest(name, "", min(days), max(days))
     raise ValueError(
-        f"{wrong} isn't understood. Set topic NAME [FIRST-DAY [LAST-DAY]], replay NAMESPACE/NAME, or index"
+        f"{wrong} isn't a valid request. Use topic NAME [FIRST-DAY [LAST-DAY]], replay NAMESPACE/NAME, or index"
     )
 
 

@@ -93,15 +93,16 @@ def describe_repairs(damage: Mapping[PartitionId, PartitionDamage], names: Mappi
     sentences = []
     if lost := describe({place: its.lost for place, its in damage.items()}):
         sentences.append(
-            f"Sluice can't repair {lost}, since Kafka no longer has the records or the writer has left their topic. Put"
-            " the damaged objects back from a copy of the bucket, and verify again"
+            f"Sluice can't repair {lost}, because Kafka no longer has the records or their topic is no longer"
+            " archived. Restore the damaged objects from a copy of the bucket, and verify the archive again"
         )
     if wanted := describe({place: its.wanted for place, its in damage.items()}):
         sentences.append(
-            f"Kafka still has {wanted}, which the writer copies again"
+            f"Kafka still has {wanted}, which the archive writer is copying again"
             if writes
-            else f"Kafka may still have {wanted}: to have them copied again, verify the Archive that has a writer"
+            else f"Kafka may still have {wanted}. To have them copied again, run the verification on the Archive object"
+            " that writes to this bucket"
         )
     if repaired := describe({place: its.repaired for place, its in damage.items()}):
-        sentences.append(f"Replays and restores read {repaired} from another copy, which is sound")
+        sentences.append(f"Replays and restores read {repaired} from another copy, which is intact")
     return ". ".join(sentences)

@@ -18,7 +18,10 @@ from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.topic_policy import TopicPolicy
 
 SELECTOR_OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
-_WAS_LEFT_OUT: Final = "it was left out when its Topic was deleted. To archive it, apply a Topic that allows that"
+_WAS_LEFT_OUT: Final = (
+    "it was excluded from the archive at the time when its Topic object was deleted. To archive it, apply a Topic that"
+    " allows archiving"
+)
 _MOST_NAME_BYTES: Final = 500_000
 """Of the names in a status. Kubernetes stores objects of up to 1.5 MB."""
 
@@ -72,11 +75,11 @@ class ArchiveSelection:
     def describe(self) -> str:
         """The message of an Archive that is ready."""
         count = len(self.user_names)
-        message = f"Sluice archives {format_count(count, 'topic')}, besides {len(self.names) - count} of its own"
+        message = f"Sluice is archiving {format_count(count, 'topic')}, plus {len(self.names) - count} of its own"
         if inherited := sorted(self.inherited):
             message += (
-                f". It goes on with {name_items('topic', inherited)} without a Topic. To end that, change"
-                " spec.topics, or apply a Topic that the selector doesn't match"
+                f". It continues to archive {name_items('topic', inherited)} without a Topic object. To stop this,"
+                " change spec.topics, or apply a Topic that the selector doesn't match"
             )
         return message
 
@@ -85,7 +88,7 @@ class ArchiveSelection:
         parts = [*self.unmatched, *([self._describe_left_out()] if self.left_out else [])]
         if not self.user_names:
             remedy = "" if parts else ": create a topic, or correct spec.topics"
-            parts.insert(0, f"the archive gets no topics but Sluice's own{remedy}")
+            parts.insert(0, f"only Sluice's own topics are being archived{remedy}")
         return "; ".join(parts)
 
     def leave_out(self, reasons: Mapping[str, str]) -> ArchiveSelection:
@@ -136,7 +139,8 @@ def select_topics(
     names, inherited, internal, has_labelled = {}, [], [], False
     left_out = dict.fromkeys(
         set(wanted.names) - in_kafka.keys() - set(own),
-        "Kafka has no such topic, or hides it from Sluice. Create it, or correct spec.topics.names",
+        "the topic doesn't exist in Kafka, or Sluice has no permission to see it. Create the topic, or correct"
+        " spec.topics.names",
     )
     for name, topic in in_kafka.items():
         its = declared.get(name)
@@ -148,7 +152,9 @@ def select_topics(
             elif wanted.all or name.startswith(prefixes):
                 internal.append(name)
         elif wanted.all or is_labelled or name in named or name.startswith(prefixes):
-            if why := forbidden.get(name) or ("" if topic.id else "topics have ids only since Kafka 2.8"):
+            if why := forbidden.get(name) or (
+                "" if topic.id else "archiving requires topic ids, which need Kafka 2.8 or later"
+            ):
                 left_out[name] = why
             # A name with two underscores never had a Topic: an earlier release has left it out as internal.
             elif its is None and topic.id in so_far.others and name not in own and not name.startswith("__"):
@@ -172,12 +178,12 @@ def _describe_unmatched(spec: ArchiveSpec, in_kafka: Iterable[TopicDescription],
     if unused := [prefix for prefix in spec.topics.prefixes if not any(name.startswith(prefix) for name in names)]:
         quoted = join_some([f'"{prefix}"' for prefix in sorted(unused)])
         sentences.append(
-            f"no topic that can be archived begins with {quoted}. Create one, or correct spec.topics.prefixes"
+            f"no topic that can be archived starts with {quoted}. Create such a topic, or correct spec.topics.prefixes"
         )
     if spec.topics.selector is not None and not has_labelled:
         sentences.append(
-            "spec.topics.selector matches no Topic that has its topic in this Kafka. Label the Topics, or correct the"
-            " selector"
+            "spec.topics.selector doesn't match any Topic object whose topic exists in this Kafka cluster. Label the"
+            " Topics, or correct the selector"
         )
     return sentences
 
@@ -208,7 +214,13 @@ def _explain_residency(spec: ArchiveSpec, policy: TopicPolicy) -> str:
     if not policy.residency:
         return ""
     if not spec.regions:
-        return "its Topic has spec.residency. Set the bucket's regions in spec.regions"
+        return (
+            "its Topic sets spec.residency, but the bucket's regions are unknown. List them in the Archive's"
+            " spec.regions"
+        )
     if outside := sorted(set(spec.regions) - set(policy.residency)):
-        return f"its Topic's spec.residency doesn't allow {', '.join(outside)}. Archive it in a bucket elsewhere"
+        return (
+            f"its Topic's spec.residency doesn't allow {', '.join(outside)}. Archive the topic to a bucket in an"
+            " allowed region"
+        )
     return ""

@@ -14,7 +14,10 @@ from sluice.plan.archive.selection import SELECTOR_OPERATORS
 def list_archive_mistakes(spec: ArchiveSpec, namespace: str) -> Iterator[str]:
     """Each mistake with its remedy."""
     if (other := spec.cluster_ref.namespace) not in (None, namespace):
-        yield f"an Archive can read all topics, so it has to be in its cluster's namespace: create it in {other}"
+        yield (
+            "an Archive must be in the same namespace as its cluster, because it can read all topics. Create it in"
+            f" namespace {other}"
+        )
     for rule in spec.topics.selector.match_expressions if spec.topics.selector else ():
         where = f"spec.topics.selector, label {rule.key}"
         if rule.operator not in SELECTOR_OPERATORS:

@@ -52,11 +52,11 @@ def choose_timeline(
     newest = timelines[-1]
     if newest.kafka_id == kafka_id:
         return newest
-    foreign = f"the bucket has the history of Kafka {newest.kafka_id}, and this cluster is Kafka {kafka_id}"
+    foreign = f"the archive was written from Kafka cluster {newest.kafka_id}, but this is Kafka cluster {kafka_id}"
     if (newest.kafka_id, kafka_id) in pairwise(timeline.kafka_id for timeline in timelines):
         return TimelineRefusal(
-            f"{foreign}. That Kafka has taken the archive back from this one, so Sluice writes nothing here: create an"
-            " Archive with another prefix in spec.storage.url"
+            f"{foreign}. That cluster has taken the archive back from this cluster, so Sluice doesn't write to it from"
+            " here. Create an Archive with another prefix in spec.storage.url"
         )
     is_restored = (
         restore is not None
@@ -70,19 +70,23 @@ def choose_timeline(
     consent = f"set spec.allowTakeoverFrom: {newest.kafka_id}"
     if restore is None or not is_restored:
         return TimelineRefusal(
-            f"{foreign}, so Sluice writes and expires nothing. Replays can read the archive. To get that history back,"
-            f" create the cluster with spec.restoreFrom. To archive this Kafka instead, {consent}, or use another"
-            " prefix"
+            f"{foreign}, so Sluice doesn't write to the archive or expire records in it. Replays can still read it. To"
+            " restore the archived records, create the cluster with spec.restoreFrom. To archive this cluster instead,"
+            f" {consent}, or use another prefix"
         )
     # By commits and not by times, since the former writer's clock may be wrong.
     if last_point and last_point.point and last_point.number > (restore.newest_commit or restore.commit or 0):
         return TimelineRefusal(
-            f"{foreign}. That Kafka was still archived at {format_ms(last_point.point.time_ms)}, after the restore"
-            " began, so Sluice takes the restore for a rehearsal, and writes nothing. If this cluster is to replace it,"
-            f" {consent}"
+            f"{foreign}. The original cluster was still being archived at {format_ms(last_point.point.time_ms)}, after"
+            " the restore started, so Sluice treats the restore as a rehearsal and doesn't write to the archive. If"
+            f" this cluster replaces the original cluster, {consent}"
         )
     if last_commit is not None and abs(now - last_commit) < SILENCE:
-        return TimelineRefusal("the restore is complete; Sluice waits until the former writer is silent", passes=True)
+        return TimelineRefusal(
+            "the restore is complete. Before archiving resumes, Sluice waits until the previous archive writer has"
+            " been inactive for a minute",
+            passes=True,
+        )
     return following
 
 

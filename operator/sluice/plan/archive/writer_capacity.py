@@ -21,8 +21,8 @@ _MOST_KEYS: Final = 16_000
 _MOST_DAYS: Final = 8
 _FEWEST_DAYS: Final = 2
 _NO_ROOM: Final = (
-    "the writer's Secret has no room for the keys of more topics. Select fewer topics, and archive the others with a"
-    " second Archive"
+    "the archive writer's Secret has no room for the encryption keys of more topics. Select fewer topics, and archive"
+    " the rest with a second Archive"
 )
 
 

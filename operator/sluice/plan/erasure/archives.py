@@ -29,8 +29,9 @@ def is_only_hiding(status: ErasureStatus) -> bool:
 
 
 _EXCEPTION: Final = (
-    "The exception is a copy in a pack that an interrupted writer never committed: no reader gets it, but the root key"
-    " may open it until that pack expires"
+    "The exception is a copy in a pack that the archive writer uploaded but never committed because it was"
+    " interrupted. Sluice never returns such a copy, but the root key may be able to decrypt it until that pack"
+    " expires"
 )
 
 
@@ -49,7 +50,10 @@ def list_former_archives(facts: Iterable[Mapping[str, Any]], known: Collection[s
     jobs = {fact["archiveId"]: fact["job"] for fact in facts if fact["archiveId"] not in known}
     remedy = "Unless its bucket was emptied, apply that Archive again, and then erase the key again"
     return [
-        Copy(where=f"archive {archive_id}", why=f"Archive {job} wrote it, and was gone during the erasure. {remedy}")
+        Copy(
+            where=f"archive {archive_id}",
+            why=f"it was written by Archive {job}, which no longer existed at the time of the erasure. {remedy}",
+        )
         for archive_id, job in jobs.items()
     ]
 
@@ -62,7 +66,10 @@ def are_removed(numbers: Sequence[int], state: ArchiveErasures | None) -> bool:
 def describe_hiding(name: str, archives: Sequence[ErasureInArchive]) -> str:
     """The text that tells approvers what the erasure would do in archives."""
     which = name_items("Archive", [entry.name for entry in archives])
-    return f"{which} would hide the key's records in every topic that was named {name}, and then destroy them"
+    return (
+        f"{which} would hide the key's records in every topic that has ever been named {name}, and then destroy these"
+        " records"
+    )
 
 
 def describe_archive(entry: ErasureInArchive) -> str:
@@ -70,14 +77,17 @@ def describe_archive(entry: ErasureInArchive) -> str:
     hides = f"Archive {entry.name} hides the key from every reader"
     date = format_time(entry.unreadable_from) if entry.unreadable_from else None
     if entry.destroyed:
-        destroyed = f"Archive {entry.name} has destroyed the keys of these records"
-        return f"{destroyed}, so nobody can read them there since {date}. {_EXCEPTION}"
+        destroyed = f"Archive {entry.name} has destroyed the encryption keys of these records"
+        return f"{destroyed}, so they have been unreadable there since {date}. {_EXCEPTION}"
     if entry.amendments is None:
-        return f"Archive {entry.name} isn't known to hide the key: erase it again"
+        return f"Sluice can't confirm that Archive {entry.name} hides the key. Erase the key again"
     if date is None:
-        return f"{hides}, but has no date from which its root key no longer opens these records: {entry.note}"
+        return (
+            f"{hides}, but Sluice can't promise a date from which its root key can no longer decrypt these records:"
+            f" {entry.note}"
+        )
     note = f": {entry.note}" if entry.note else ""
-    return f"{hides}. From {date} on, not even its root key opens these records{note}. {_EXCEPTION}"
+    return f"{hides}. From {date} onward, not even its root key can decrypt these records{note}. {_EXCEPTION}"
 
 
 def describe_result(result: ErasureResult, status: ErasureStatus) -> str:

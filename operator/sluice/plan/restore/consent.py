@@ -68,9 +68,9 @@ def ask_for_holes(spec: RestoreFrom, plan: RestorePlan, entry: str) -> MissingCo
         return None
     return MissingConsent(
         [entry],
-        f"the archive lacks {format_count(plan.missing, 'offset')} that Kafka had at the restore point:"
-        f" {describe_holes(plan.holes)}. They were never archived, or have expired. Choose another point, or restore"
-        f" all other records: {_ask_for([entry])}",
+        f"the archive is missing {format_count(plan.missing, 'offset')} that Kafka had at the restore point:"
+        f" {describe_holes(plan.holes)}. They were never archived, or have expired. Choose another restore point or,"
+        f" to restore all other records, {_ask_for([entry])}",
     )
 
 
@@ -90,7 +90,7 @@ def ask_for_further_holes(spec: RestoreFrom, plan: RestorePlan, positions: Posit
         return None
     return MissingConsent(
         [entry],
-        f"{format_count(further.total(), 'offset')} of {describe_partitions(sorted(further))} expired in the archive"
+        f"{format_count(further.total(), 'offset')} of {describe_partitions(sorted(further))} expired from the archive"
         f" during the restore. All other records are restored. To finish without these offsets, {_ask_for([entry])}",
     )
 
@@ -108,12 +108,12 @@ def ask_for_damage(spec: RestoreFrom, positions: Positions) -> MissingConsent | 
     names = sorted(set(stopped.values()))
     # A day has thousands of packs, and a partition notices only one at a time.
     days = sorted({json.dumps(f"{name.rpartition('/')[0]}/") for name in names if name.startswith("packs/")})
-    for_days = f". To allow all damaged packs of a day at once, add {join_some(days)} instead" if days else ""
+    for_days = f". To skip all damaged packs of a whole day, add {join_some(days)} instead" if days else ""
     return MissingConsent(
         names[:_MOST_LISTED],
         f"the archive's {name_items('object', names, 'are')} missing or damaged, so the restore of"
-        f" {describe_partitions(sorted(stopped))} waits. Put {'it' if len(names) == 1 else 'them'} back from a copy of"
-        f" the bucket, or restore all other records: {_ask_for(names)}{for_days}",
+        f" {describe_partitions(sorted(stopped))} is waiting. Put {'it' if len(names) == 1 else 'them'} back from a"
+        f" copy of the bucket or, to restore all other records, {_ask_for(names)}{for_days}",
     )
 
 
@@ -124,8 +124,9 @@ def warn_of_known_damage(plan: RestorePlan, coverage: Mapping[str, TopicCoverage
         return []
     return [
         (
-            f"a verification has found damaged objects with records of {describe_partitions(places)}. Unless you put"
-            " them back, workers will wait there for spec.restoreFrom.allowMissing"
+            f"a verification found damaged objects that contain records of {describe_partitions(places)}. Unless you"
+            " put these objects back from a copy of the bucket, the restore will stop at them until you list them in"
+            " spec.restoreFrom.allowMissing"
         )
     ]
 
@@ -139,21 +140,22 @@ def warn_of_missing_records(plan: RestorePlan, positions: Positions) -> list[str
         names = sorted({sample.reason for counts in damaged.values() for sample in counts.samples})
         firsts = [f"{sample.offset} of {place}" for place, counts in damaged.items() for sample in counts.samples]
         warnings.append(
-            f"the restore has left out {offsets} of {describe_partitions(list(damaged))} that needed the damaged"
-            f" {name_items('object', names)}. The gaps begin at the former offsets {join_some(firsts)}"
+            f"the restore skipped {offsets} of {describe_partitions(list(damaged))} that were stored in the damaged"
+            f" {name_items('object', names)}. The gaps start at the original offsets {join_some(firsts)}"
         )
     lacking = {
         place.topic for place, position in positions.items() if position.counts.invalid or position.counts.expired
     }
     if names := [topic.name for topic in plan.topics if topic.is_compacted and topic.name in lacking]:
         warnings.append(
-            f"the compacted {name_items('topic', names, 'lack')} records, so keys may be missing, have an older value,"
-            " or be back after their deletion"
+            f"the compacted {name_items('topic', names, 'are')} missing records, so keys may be missing or have an"
+            " older value, and deleted keys may have reappeared"
         )
     if names := [topic.name for topic in plan.topics if topic.is_journal and topic.name in lacking]:
         warnings.append(
-            f"Sluice's own {name_items('topic', names, 'lack')} records, so audit entries, revocations and the ledger's"
-            " completed replays may be missing. Check which Users were revoked, and which ReplayJobs would run again"
+            f"Sluice's own {name_items('topic', names, 'are')} missing records, so audit entries, revocations and the"
+            " history of completed replays may be incomplete. Check which Users were revoked, and which ReplayJobs"
+            " would run again"
         )
     return warnings
 

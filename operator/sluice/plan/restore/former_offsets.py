@@ -35,8 +35,8 @@ def explain_former_offsets(job: ReplayJob, topic_ids: Mapping[str, str], restore
         return None
     return (
         f"{name_items('topic', names, 'were')} restored from an archive after this ReplayJob was created, so the"
-        " offsets in its spec name other records now. Delete this ReplayJob, and apply it with times or with"
-        " the new offsets"
+        " offsets in its spec now refer to different records. Delete this ReplayJob, and apply it again with times or"
+        " with the new offsets"
     )
 
 
@@ -45,24 +45,25 @@ def explain_lost_rewind(at: str, names: list[str], restored: RestoredTopics) -> 
     if not names or restored.older_point is None or not restored.has_lost(datetime.fromisoformat(at)):
         return None
     return (
-        f"this Rewind was completed at {at}, but its group was restored as of {format_time(restored.older_point)}, so"
-        f" the group may be where it was before the Rewind. To move it again, {_ANOTHER_RUN}"
+        f"this Rewind was completed at {at}, but its consumer group was restored as of"
+        f" {format_time(restored.older_point)}, so the restore may have undone the Rewind. To move the group again,"
+        f" {_ANOTHER_RUN}"
     )
 
 
 def describe_unfinished_rewind(names: list[str]) -> str:
     """The refusal of a Rewind that had started, and wasn't recorded as completed, when its Kafka was lost."""
     return (
-        f"this Rewind was under way before {name_items('topic', names, 'were')} restored from an archive, so it may"
-        f" have moved the group already. Check the group's lag. To move the group, {_ANOTHER_RUN}"
+        f"this Rewind was in progress before {name_items('topic', names, 'were')} restored from an archive, so it may"
+        f" already have moved the group. Check the group's lag. To move the group, {_ANOTHER_RUN}"
     )
 
 
 def describe_impossible_undo(names: list[str]) -> str:
     """The refusal to undo a Rewind from before a restore."""
     return (
-        f"{name_items('topic', names, 'were')} restored from an archive since then, so the group's former offsets name"
-        " other records now. To move the group back, create another Rewind with a time"
+        f"{name_items('topic', names, 'were')} restored from an archive after this Rewind, so the group's previous"
+        " offsets now refer to different records. To move the group back, create another Rewind to a time"
     )
 
 
@@ -103,8 +104,8 @@ def mark_former_pointers(
         return plan, []
     warning = (
         f"this cluster was restored from an archive at {format_time(ended)}, which changed the offsets of"
-        f" {name_items('topic', names)}. Earlier dead letters that are only pointers aren't sent, and count as"
-        " unresolvable. To get their originals, replay those offsets from the archive, with the topic's former id in"
-        " spec.source.archive.topicId"
+        f" {name_items('topic', names)}. Earlier dead letters that only point to an offset can't be sent, and are"
+        " counted as unresolvable. To get the original records, replay those offsets from the archive, with the"
+        " topic's old id in spec.source.archive.topicId"
     )
     return plan, [warning]

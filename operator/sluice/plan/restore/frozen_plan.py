@@ -30,8 +30,8 @@ RESTORE: Final = replace(MESSAGING_CLUSTER, noun=NOUN)
 _WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), WRITER_GROUPS)
 """Their offsets are positions of workers, which mean nothing in another Kafka."""
 CAVEAT: Final = (
-    "Offsets have changed, so offsets that are kept outside of Kafka name other records now. A transaction over several"
-    " partitions may be restored only in part"
+    "The records have new offsets, so any offsets that you store outside Kafka now refer to different records. A"
+    " transaction that spanned several partitions may be only partly restored"
 )
 
 
@@ -200,11 +200,11 @@ def explain_missing_consent(spec: RestoreFrom, chosen: NumberedPoint, newest: Nu
     given = spec.allow_older_than and format_time(to_utc(spec.allow_older_than))
     if chosen.commit == newest.commit or given == latest:
         return None
-    outdated = f" allowOlderThan names {given}, which isn't the newest point." if given else ""
+    outdated = f" allowOlderThan is set to {given}, which isn't the time of the newest restore point." if given else ""
     return (
-        f"spec.restoreFrom.time chooses the restore point of {format_ms(chosen.point.time_ms)}, but the archive has a"
-        f" newer one, of {latest}.{outdated} To restore the newest, remove time and allowOlderThan. To leave out all"
-        f' that came later, set spec.restoreFrom.allowOlderThan: "{latest}"'
+        f"spec.restoreFrom.time selects the restore point from {format_ms(chosen.point.time_ms)}, but the archive has"
+        f" a newer restore point from {latest}.{outdated} To restore the newest one, remove time and allowOlderThan."
+        f' To confirm that you want to leave out all later records, set spec.restoreFrom.allowOlderThan: "{latest}"'
     )
 
 
@@ -261,16 +261,21 @@ def make_restore_plan(
         named = chosen.point.other_names
         rest = f" and {others - len(named):,} more" if others > len(named) else ""
         warnings.append(
-            f"the point lacks {format_count(others, 'topic')} that Kafka had: {', '.join(named)}{rest}. Only topics"
-            " that the Archive had selected and caught up with are restored"
+            f"the restore point doesn't include {format_count(others, 'topic')} that existed in Kafka:"
+            f" {', '.join(named)}{rest}. A topic is restored only if the Archive had selected it and finished copying"
+            " it"
         )
     if chosen.commit != newest.commit:
         warnings.append(
-            f"the point is older than the newest, of {format_ms(newest.point.time_ms)}. Ledger, audit log, snapshots"
-            " and revocations are the newest, so replays that were completed in between don't run again"
+            f"this restore point is older than the newest one, from {format_ms(newest.point.time_ms)}. Sluice's replay"
+            " ledger, audit log, snapshots and revocations are restored from the newest restore point, so replays that"
+            " were completed in between don't run again"
         )
     if strays:
-        warnings.append(f"{name_items('group', strays)} had offsets in topics that aren't restored, and lose those")
+        warnings.append(
+            f"{name_items('group', strays)} had committed offsets in topics that aren't restored. These offsets aren't"
+            " restored either"
+        )
     plan = RestorePlan(
         archive_id,
         kafka_id,
@@ -288,7 +293,8 @@ def make_restore_plan(
     )
     if crowded := sorted(str(at) for at, of in plan.list_group_offsets().items() if len(of) > MOST_BOOKMARKS):
         warnings.append(
-            f"groups have more than {MOST_BOOKMARKS} different offsets in {join_some(crowded)}: some resume earlier"
+            f"consumer groups have more than {MOST_BOOKMARKS} different committed offsets in {join_some(crowded)}, so"
+            " some groups will resume at an earlier record"
         )
     return plan
 
@@ -350,24 +356,25 @@ def _warn_of_coverage(
     warnings = []
     if holes:
         warnings.append(
-            f"the archive lacks the offsets {describe_holes(holes)}: they were never archived, or have expired"
+            f"the archive is missing the offsets {describe_holes(holes)}, because they were never archived or have"
+            " expired"
         )
     if names := [name for name, of in covered if not of.is_exact]:
         warnings.append(
-            f"the archive has no exact copy of the compacted {name_items('topic', names)} as of this point: keys that"
-            " changed near or after its time may be missing, have an older value, or be back after their deletion. The"
-            " Archive's status.olderPoints tells how far back points are exact"
+            f"the archive has no exact copy of the compacted {name_items('topic', names)} as of this restore point."
+            " Keys that changed around or after that time may be missing or have an older value, and deleted keys may"
+            " reappear. The Archive's status.olderPoints shows how far back restore points are exact"
         )
     if names := [name for name, of in covered if of.may_lack_tombstones]:
         warnings.append(
-            f"the archive may have missed tombstones of {name_items('topic', names)}: deleted keys can return"
+            f"the archive may have missed tombstones of {name_items('topic', names)}, so deleted keys may reappear"
         )
     if names := [name for name, of in covered if of.later]:
         later = format_count(sum(of.later for _, of in covered), "offset")
         ids = join_some([f"{topic.source_id} for {topic.name}" for topic in topics if topic.name in names])
         warnings.append(
-            f"the archive has {later} of {name_items('topic', names)} after the point, which aren't restored. To copy"
-            f" records with timestamps from {format_ms(point_ms)} on, replay them from that time, with the former id in"
-            f" source.archive.topicId: {ids}"
+            f"the archive contains {later} of {name_items('topic', names)} after the restore point, which aren't"
+            f" restored. To copy the records with timestamps from {format_ms(point_ms)} onward, replay them from that"
+            f" time, with the topic's old id in source.archive.topicId: {ids}"
         )
     return warnings

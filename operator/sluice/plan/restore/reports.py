@@ -89,7 +89,7 @@ def report_progress(
     parts = [
         f"restoring {plan.describe()}: {counts['percent']} % done",
         f"{written} of about {format_bytes(started.total_bytes)}" if started.total_bytes else written,
-        f"{format_bytes(speed)} a second" if speed and not delay else "",
+        f"{format_bytes(speed)} per second" if speed and not delay else "",
         f"about {describe_duration(timedelta(minutes=max(1, round(left / 60))))} left" if left is not None else "",
     ]
     message = "; ".join(filter(None, [", ".join(filter(None, parts)), delay]))
@@ -129,12 +129,12 @@ def report_result(
     if is_abandoned:
         message = (
             f"the restore of {plan.describe()} was abandoned at {counts['percent']} %, so records, revocations and the"
-            " ledger's completed replays may be missing"
+            " history of completed replays may be missing"
         )
     else:
         message = f"restored {plan.describe()}, with {format_count(counts['records'], 'record')}"
         if missing := sum(position.counts.expired + position.counts.invalid for position in positions.values()):
-            message += f", but without {format_count(missing, 'offset')} that the archive lacks"
+            message += f", but without {format_count(missing, 'offset')} that the archive was missing"
     result = {
         "phase": RestorePhase.ABANDONED if is_abandoned else RestorePhase.COMPLETED,
         "message": f"{message}. {CAVEAT}" + (". See status.restore.warnings" if warnings else ""),

@@ -50,27 +50,35 @@ def judge_room(
     need = _count_bytes(local, replicas)
     if silent := sorted(set(brokers) - rooms.keys()):
         unknown = (
-            f"Kafka doesn't tell the free disk space of {_name_brokers(silent)}. Check"
-            f" that the brokers have room for about {format_bytes(need)}, which includes all replicas"
+            f"Kafka doesn't report the free disk space of {_name_brokers(silent)}. Check that the brokers have room"
+            f" for about {format_bytes(need)}, which includes all replicas"
         )
         return RoomVerdict(warnings=[unknown])
     known = [topic for topic in local if not topic.is_size_estimated]
     if (why := _explain_shortage(known, replicas, list(rooms.values()))) is not None:
         tiered = [topic.name for topic in known if topic.had_tiered_storage]
-        other = f" Or enable tiered storage, which {name_items('topic', tiered)} had." if tiered else ""
-        return RoomVerdict(
-            f"the restore doesn't fit: {why}. {_advise(external=external)}, or add brokers.{other} The restore begins"
-            " by itself when there is room"
+        other = (
+            f" Or enable tiered storage, which {name_items('topic', tiered)} used in the original cluster."
+            if tiered
+            else ""
         )
-    pauses = "Workers stop before a disk is full, and go on when it has room"
+        return RoomVerdict(
+            f"the restore doesn't fit on the brokers' disks: {why}. {_advise(external=external)}, or add"
+            f" brokers.{other} The restore starts automatically when there is enough space"
+        )
+    pauses = "The workers stop before a disk is full, and continue when it has free space again"
     if (why := _explain_shortage(local, replicas, list(rooms.values()))) is not None:
         estimated = name_items("topic", [topic.name for topic in local if topic.is_size_estimated])
-        doubt = f"the restore may not fit: {why}. But the size of {estimated} is an estimate, and may be far too high"
+        doubt = (
+            f"the restore may not fit: {why}. However, the size of {estimated} is an estimate, and may be far too high"
+        )
         return RoomVerdict(warnings=[f"{doubt}. {pauses}"])
     if small := sorted(broker for broker, room in rooms.items() if room * len(rooms) < need):
-        share = f"Kafka gives each broker about {format_bytes(need // len(rooms))} of it"
+        share = f"each broker will receive about {format_bytes(need // len(rooms))}"
         lacking = _name_brokers(small, "have")
-        return RoomVerdict(warnings=[f"the restore may not fit: {share}, and {lacking} less room. {pauses}"])
+        return RoomVerdict(
+            warnings=[f"the restore may not fit: {share}, but {lacking} less free space than that. {pauses}"]
+        )
     return RoomVerdict()
 
 
@@ -79,13 +87,15 @@ def find_room_wait(plan: RestorePlan, disks: Sequence[LogDir], waited: timedelta
     full = sorted({d.broker for d in disks if d.free_bytes is not None and d.free_bytes < _find_reserve(plan, d)})
     if not full:
         return None
-    stopped = f"the workers are stopped, since {_name_brokers(full, 'have')} too little disk space"
-    remedy = f"{_advise(external=external)}: the restore then goes on by itself"
+    stopped = f"the restore's workers are stopped, because {_name_brokers(full, 'have')} too little free disk space"
+    remedy = f"{_advise(external=external)}. The restore then continues automatically"
     if not any(map(plan.is_tiered, plan.topics)):
         return RoomWait(f"{stopped}. {remedy}", True)
     if waited < _TIERING_PATIENCE:
-        return RoomWait(f"{stopped}. They go on when Kafka has moved segments to tiered storage", False)
-    return RoomWait(f"{stopped}, and tiered storage makes no room. Check the brokers' logs for uploads. {remedy}", True)
+        return RoomWait(f"{stopped}. They will continue when Kafka has moved segments to tiered storage", False)
+    return RoomWait(
+        f"{stopped}, and tiered storage isn't freeing any. Check the brokers' logs for failed uploads. {remedy}", True
+    )
 
 
 def _find_reserve(plan: RestorePlan, disk: LogDir) -> int:
@@ -105,16 +115,16 @@ def _explain_shortage(topics: Sequence[RestoredTopic], replicas: Mapping[str, in
     if need > usable:
         sizes = join_some([f"{topic.name} has {format_bytes(topic.size)}" for topic in largest], 3)
         return (
-            f"with all replicas it needs {format_bytes(need)}, and the brokers' disks have room for"
-            f" {format_bytes(usable)} of that ({sizes})"
+            f"it needs {format_bytes(need)} including all replicas, but there is only room for {format_bytes(usable)}"
+            f" ({sizes})"
         )
     rooms.sort(reverse=True)
     for topic in largest:
         size, room = max(topic.sizes), rooms[min(replicas[topic.name], len(rooms)) - 1]
         if size > room:
             return (
-                f"each replica of {topic.name}-{topic.sizes.index(size)} needs {format_bytes(size)}, and one of them"
-                f" would be on a disk with room for {format_bytes(room)}"
+                f"each replica of {topic.name}-{topic.sizes.index(size)} needs {format_bytes(size)}, but one replica"
+                f" would have to be placed on a broker that only has room for {format_bytes(room)}"
             )
     return None
 
@@ -124,4 +134,4 @@ def _name_brokers(ids: Sequence[int], verb: str = "") -> str:
 
 
 def _advise(*, external: bool) -> str:
-    return "Give the brokers larger disks" if external else "Raise storage.size of the brokers' pools"
+    return "Give the brokers larger disks" if external else "Increase storage.size of the brokers' node pools"

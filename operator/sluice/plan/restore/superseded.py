@@ -38,16 +38,16 @@ def warn_of_superseded(plan: RestorePlan, positions: Positions) -> list[str]:
     warnings = []
     if crowded := sorted(place for place, position in positions.items() if position.note.has_too_many_keys):
         warnings.append(
-            f"workers couldn't track all keys of {describe_partitions(crowded)} at once, and have restored some"
-            " superseded records too. Kafka's cleaner removes those. For a later restore, raise the memory limit in the"
-            " Archive's spec.template"
+            f"the workers didn't have enough memory to track all keys of {describe_partitions(crowded)}, so they also"
+            " restored some records that a later record with the same key has superseded. Kafka's log compaction will"
+            " remove these. For future restores, increase the memory limit in the Archive's spec.template"
         )
     unfinished = {
         place for place, (_, end) in plan.ranges.items() if place not in positions or positions[place].offset < end
     }
     if names := [topic.name for topic in plan.topics if topic.is_compacted and not unfinished.isdisjoint(topic.places)]:
         warnings.append(
-            f"the compacted {name_items('topic', names, 'lack')} each key whose last record wasn't restored yet, since"
-            " a restore leaves out superseded records"
+            f"the compacted {name_items('topic', names, 'are')} missing every key whose latest record hadn't been"
+            " restored yet, because a restore skips the earlier records of each key"
         )
     return warnings

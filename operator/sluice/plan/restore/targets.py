@@ -39,13 +39,13 @@ def explain_unfit_targets(
     """The reason that topics of this Kafka can't be restored into, with the remedy; None if all can."""
     if filled := sorted(with_records):
         return (
-            f"{name_items('topic', filled, 'have')} records in this Kafka, and a restore neither overwrites nor mixes"
-            " records. Stop all producers, and delete these topics. Or restore into another Kafka"
+            f"{name_items('topic', filled, 'have')} records in this Kafka cluster, but a restore can only write to"
+            " empty topics. Stop all producers and delete these topics, or restore into another Kafka cluster"
         )
     if other := [t.name for t in plan.topics if t.name in existing and len(existing[t.name].partitions) != len(t.ends)]:
         return (
-            f"{name_items('topic', other, 'exist')} with another number of partitions than at the restore point. Delete"
-            " these empty topics"
+            f"{name_items('topic', other, 'exist')} with a different number of partitions than at the restore point."
+            " Delete these empty topics"
         )
     return None
 
@@ -88,8 +88,8 @@ def warn_of_tiered_topics(topics: Sequence[RestoredTopic], refusal: str) -> str:
     """The warning for a Kafka that has answered the settings `TIERED` with a ``refusal``."""
     names = [topic.name for topic in topics if topic.had_tiered_storage]
     return (
-        f"{name_items('topic', names)} had tiered storage, which this Kafka refuses, so all records are restored to the"
-        f" brokers' disks: {refusal.rstrip('.')}"
+        f"{name_items('topic', names)} used tiered storage, but this Kafka cluster rejects it, so all records are"
+        f" restored to the brokers' disks: {refusal.rstrip('.')}"
     )
 
 
@@ -100,16 +100,19 @@ def warn_of_settings(
     warnings = []
     if fewer := [topic.name for topic in topics if replicas[topic.name] < topic.replicas]:
         warnings.append(
-            f"{name_items('topic', fewer, 'have')} fewer replicas than before, and no higher {IN_SYNC} than replicas:"
-            " add brokers, and set spec.replicas of their Topics"
+            f"{name_items('topic', fewer, 'have')} fewer replicas than before, and {IN_SYNC} is limited to the new"
+            " number of replicas. Add brokers, and then set spec.replicas in the Topic objects"
         )
     if throttled := [topic.name for topic in topics if any(topic.config.get(key) for key in _OF_FORMER_BROKERS)]:
-        warnings.append(f"{name_items('topic', throttled, 'lose')} throttled replicas, which named the former brokers")
+        warnings.append(
+            f"the lists of throttled replicas aren't restored for {name_items('topic', throttled)}, because they refer"
+            " to the old brokers"
+        )
     for key in sorted({key for key, _ in refused}):
         names = [topic.name for topic in topics if (key, topic.config.get(key)) in refused]
         values = join_some(sorted(repr(value) for its_key, value in refused if its_key == key))
-        keeps = ", so no limit of retention is lowered" if key in _KEEP_ALL else ""
-        warnings.append(f"this Kafka refuses {key} {values} of {name_items('topic', names)}{keeps}")
+        keeps = ", so Sluice doesn't lower any retention limit" if key in _KEEP_ALL else ""
+        warnings.append(f"this Kafka cluster rejects {key} {values} for {name_items('topic', names)}{keeps}")
     return warnings
 
 
@@ -125,14 +128,15 @@ def warn_of_expiry(topics: Sequence[RestoredTopic], configs: Mapping[str, Mappin
     ]
     if old:
         warnings.append(
-            f"{name_items('topic', old, 'have')} records that are older than {RETENTION_MS}: after the restore Kafka"
-            " deletes them, also if no group has read them. They stay in the archive"
+            f"{name_items('topic', old, 'have')} records that are older than {RETENTION_MS}. Kafka deletes these"
+            " records after the restore, even if no consumer group has read them. They remain in the archive"
         )
     if bound := [
         t.name for t in deleting if t.oldest_ms is not None and int(configs[t.name].get(RETENTION_BYTES, -1)) >= 0
     ]:
         warnings.append(
-            f"after the restore Kafka deletes what exceeds {RETENTION_BYTES} in {name_items('topic', bound)}"
+            f"after the restore, Kafka deletes the oldest records that exceed {RETENTION_BYTES} in"
+            f" {name_items('topic', bound)}"
         )
     return warnings
 
@@ -141,4 +145,4 @@ def warn_of_further_gaps(plan: RestorePlan, skipped: int) -> list[str]:
     """A warning if the workers have ``skipped`` more offsets than the plan told."""
     if skipped <= plan.missing:
         return []
-    return [f"{format_count(skipped - plan.missing, 'offset')} expired in the archive during the restore"]
+    return [f"{format_count(skipped - plan.missing, 'offset')} expired from the archive during the restore"]

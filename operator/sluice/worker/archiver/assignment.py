@@ -71,7 +71,7 @@ class WriterAssignment:
             kafka = value["kafka"] | {"bootstrap_servers": tuple(value["kafka"]["bootstrap_servers"])}
             return cls(**value | {"kafka": KafkaAccess(**kafka)})
         except _MALFORMED as error:
-            raise BadPlanError(f"the writer's assignment can't be read: {error!r}") from error
+            raise BadPlanError(f"the archive writer can't read its configuration: {error!r}") from error
 
     @classmethod
     def read(cls, path: Path, digest: str | None = None) -> WriterAssignment:
@@ -79,8 +79,8 @@ class WriterAssignment:
         data = read_file(path)
         if digest is not None and hashlib.sha256(data).hexdigest() != digest:
             raise AlteredPlanError(
-                f"nothing was archived: the assignment in {path} was changed. Sluice restores it, and starts another"
-                " worker"
+                f"nothing was archived, because the archive writer's configuration in {path} was changed. Sluice"
+                " resets the configuration and starts a new writer"
             )
         return cls.from_json(data)
 
@@ -153,7 +153,9 @@ class WriterTopics:
                 future_ms=value.get("future_ms", 0),
             )
         except _MALFORMED as error:
-            raise BadPlanError(f"the writer's topics and keys can't be read ({type(error).__name__})") from error
+            raise BadPlanError(
+                f"the archive writer can't read its list of topics and encryption keys ({type(error).__name__})"
+            ) from error
 
 
 def read_file(path: Path) -> bytes:
@@ -161,11 +163,11 @@ def read_file(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
-        raise BadPlanError(f"a file of the writer can't be read: {error}") from error
+        raise BadPlanError(f"the archive writer can't read one of its files: {error}") from error
 
 
 def _load(text: str | bytes) -> dict[str, Any]:
     value: dict[str, Any] = json.loads(text)
     if value.pop("format") != FORMAT:
-        raise BadPlanError("the writer's files were written by another release of Sluice")
+        raise BadPlanError("the archive writer's files were written by another release of Sluice")
     return value

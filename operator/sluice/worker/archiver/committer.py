@@ -89,14 +89,17 @@ class WriterChain:
             timelines = (await self._amendments.refresh()).timelines
             head = await self._chain.find_head(self.head.number) or self.head
             if not timelines:
-                raise RefusedError(f"{store.url} doesn't have the archive any more. Put its objects back from a copy")
+                raise RefusedError(
+                    f"{store.url} no longer contains the archive. Put its objects back from a copy of the bucket"
+                )
             number, kafka_id = timelines[-1].number, timelines[-1].kafka_id
             if head.timeline > max(number, mine.timeline):  # a new generation started between the two requests
                 number, kafka_id = head.timeline, head.kafka_id
             if (number, kafka_id) != (mine.timeline, mine.kafka_id):
                 raise RefusedError(
-                    f"the archive follows the Kafka with id {kafka_id} in timeline {number}, so this worker, of"
-                    f" {mine.kafka_id} in timeline {mine.timeline}, has stopped. See the Archive's conditions"
+                    f"the archive is now written from Kafka cluster {kafka_id} (archive generation {number}), so this"
+                    f" archive writer for Kafka cluster {mine.kafka_id} (archive generation {mine.timeline}) has"
+                    " stopped. See the Archive's conditions"
                 )
             if self._has_fenced and head.writer != self._writer:
                 raise _explain_fencing(head.number)
@@ -135,7 +138,10 @@ class WriterChain:
         """
         open_day = find_open_day(datetime.fromtimestamp(self.head.time_ms / 1000, UTC))
         if late := [chunk.key.day for chunk in contents.chunks if chunk.key.day < open_day]:
-            raise DoubtError(f"records waited so long that their key of {min(late)} is closed, and are read again")
+            raise DoubtError(
+                f"the encryption key for {min(late)} can no longer be used, so the archive writer reads the waiting"
+                " records again"
+            )
         if abs(read_clock_ms() - self._amendments_ms) >= _AMENDMENTS_EVERY_MS:
             self._amendments_ms = read_clock_ms()
             await self._amendments.refresh()
@@ -172,7 +178,7 @@ class WriterChain:
 
 
 def _explain_fencing(number: int) -> FencedError:
-    return FencedError(f"another worker has written commit {number} of the archive, so this one has stopped")
+    return FencedError(f"another archive writer has written archive commit {number}, so this writer has stopped")
 
 
 class HeldRun(NamedTuple):

@@ -34,7 +34,9 @@ from sluice.worker.lifecycle import Retries, report_exit, run_until_signal
 
 log = logging.getLogger(__name__)
 
-_LATE: Final = "the bucket or Kafka didn't answer in time. The next worker goes on from the commit before"
+_LATE: Final = (
+    "the bucket or Kafka didn't respond in time. The next archive writer continues from the last archive commit"
+)
 
 
 def open_bucket(assignment: WriterAssignment, folder: Path | None) -> ObjectStore:

@@ -239,8 +239,8 @@ class WriterSession:
                     partitions.append(partition)
                 else:
                     partition.problem = (
-                        f"topic {partition.name.topic} waits for its key of {day}. The operator makes keys:"
-                        " check that it runs, and that it can use the root key"
+                        f"topic {partition.name.topic} is waiting for its encryption key for {day}. The operator"
+                        " creates these keys, so check that it is running and can use the root key"
                     )
         return partitions
 
@@ -338,8 +338,8 @@ class WriterSession:
         else:
             self._suspend(
                 followed,
-                f"the leader of {followed.name} doesn't have offset {offset}. If this lasts, Kafka was set back to an"
-                " earlier state: restore the cluster from the archive, or create the topic again",
+                f"the leader of {followed.name} doesn't have offset {offset}. If this persists, Kafka has been reset"
+                " to an earlier state. In that case, restore the cluster from the archive, or recreate the topic",
             )
 
 

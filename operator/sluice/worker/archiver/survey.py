@@ -66,9 +66,9 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         response = await self.read(MetadataRequest(topics=[], allow_auto_topic_creation=False), "cluster")
         if response.cluster_id != assignment.kafka_id:
             raise RefusedError(
-                f"the brokers belong to the Kafka with id {response.cluster_id}, but the archive follows"
-                f" {assignment.kafka_id}, so the worker has stopped. Restore this Kafka from the archive, or see the"
-                " Archive's conditions"
+                f"the brokers belong to Kafka cluster {response.cluster_id}, but the archive is written from Kafka"
+                f" cluster {assignment.kafka_id}, so the archive writer has stopped. Restore this cluster from the"
+                " archive, or see the Archive's conditions"
             )
         return {broker.node_id: (broker.host, broker.port) for broker in response.brokers}
 
@@ -86,7 +86,7 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
                 groups = await self._read_groups(assignment.group)
                 in_kafka = await self.describe_topics()
             except KafkaError as error:
-                survey.problems[RESTORE_POINTS] = f"no restore point can be taken: {error.message}"
+                survey.problems[RESTORE_POINTS] = f"no restore point can be created: {error.message}"
         topics, harmless = await self._find_topics(given.names, survey)
         configs = await self.each_topic_config(dict.fromkeys(topics))
         places = {TopicPartition(t.name, p.id): p for t in topics.values() for p in t.partitions}
@@ -142,12 +142,12 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             else:
                 survey.deleted.add(topic_id)
                 if found is None or found.id in names:
-                    survey.problems[first] = f"topic {name} was deleted. The archive keeps what it has of it"
+                    survey.problems[first] = f"topic {name} was deleted. Its archived records are kept"
                     harmless.add(first)
                 else:
                     survey.problems[first] = (
-                        f"topic {name} was deleted and created again. Restore points wait until the operator has"
-                        " made keys for the new topic"
+                        f"topic {name} was deleted and created again. No restore points are created until the operator"
+                        " has generated encryption keys for the new topic"
                     )
         return topics, harmless
 
@@ -167,8 +167,8 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         listed = await self.list_groups()
         if any(leader is None for leader, _ in before) or before != await self._list_coordinators():
             raise KafkaUnreachableError(
-                f"some groups can't be listed, since a partition of {OFFSETS_TOPIC} has no leader or is changing it."
-                " Check that all brokers run"
+                f"some consumer groups can't be listed, because a partition of {OFFSETS_TOPIC} has no leader or is"
+                " changing its leader. Check that all brokers are running"
             )
         wanted = [group for group, kind in listed.items() if kind != SHARE and group != own]
         return await self.list_group_offsets(dict.fromkeys(wanted))
@@ -182,17 +182,19 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
         try:
             producers = await self.describe_producers(list(offsets)) if offsets else {}
         except KafkaError as error:
-            unknown = f"probably before an open transaction, whose producer isn't known: {error.message}"
-            return {place: f"{place} stays at offset {offset}, {unknown}" for place, offset in offsets.items()}
+            unknown = f"probably because of an open transaction whose producer Sluice can't identify: {error.message}"
+            return {place: f"{place} is stuck at offset {offset}, {unknown}" for place, offset in offsets.items()}
         reasons = {}
         for place, offset in offsets.items():
             opened = [(p.transaction_start, p.producer_id) for p in producers[place] if p.transaction_start is not None]
             reasons[place] = (
-                f"{place} waits at offset {offset} for an open transaction of producer {min(opened)[1]}. Check that"
-                " its application runs and commits. Abort only a transaction that kafka-transactions.sh find-hanging"
-                " lists: aborting another can lose records that the application counts as written"
+                f"{place} is waiting at offset {offset} for an open transaction of producer {min(opened)[1]}. Check"
+                " that the producer's application is running and committing its transactions. Abort a transaction only"
+                " if kafka-transactions.sh find-hanging lists it, because aborting any other transaction can lose"
+                " records that the application considers written"
                 if opened
-                else f"{place} stays at offset {offset}: its leader sends no records. Check the broker"
+                else f"{place} is stuck at offset {offset}, because its leader isn't sending any records. Check the"
+                " broker"
             )
         return reasons
 

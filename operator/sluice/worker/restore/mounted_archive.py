@@ -71,7 +71,9 @@ class MountedArchive:
         if (files := self._read_files()) != self._files:
             self._files, self._repository = files, None
         if files is None:
-            raise ArchiveError("the worker's Secret with the root key is missing. Check that Sluice's operator runs")
+            raise ArchiveError(
+                "the Secret that gives the worker the root key is missing. Check that the operator is running"
+            )
         if self._repository is not None:
             await self._repository.catalog.refresh()
             return self._repository
@@ -85,7 +87,9 @@ class MountedArchive:
         store = self._connect(access.bucket, access.lock)
         repository = await ArchiveRepository.open(store, access.make_root_key(), damaged=options.allowed_missing)
         if (found := repository.identity.archive_id) != archive_id:
-            raise ForeignBucketError(f"{repository.store.url} has archive {found}, but the restore is of {archive_id}")
+            raise ForeignBucketError(
+                f"{repository.store.url} contains archive {found}, but the restore was planned for archive {archive_id}"
+            )
         repository.catalog.tree.most_cached_bytes = _CACHE_BYTES
         self._repository = repository
         return repository

@@ -23,7 +23,7 @@ from sluice.plan.replay.planning.range_and_target_warnings import ARCHIVE_LACKS,
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms
 
-_SKIP: Final = "To replay what is there, set spec.source.onExpired to Skip"
+_SKIP: Final = "To replay the available records, set spec.source.onExpired to Skip"
 
 
 def choose_incarnation(ids: Sequence[str], asked: str | None, live_id: str | None) -> str | None:
@@ -37,22 +37,23 @@ def describe_missing_topic(archive: Key, name: str, asked: str | None, ids: Sequ
     """The message for a topic that `choose_incarnation` doesn't find."""
     if ids:
         return (
-            f"{archive} has no topic {name} with the id {asked}, only with {name_items('id', ids[::-1])}: create a"
-            " ReplayJob with another spec.source.archive.topicId, or without it"
+            f"{archive} doesn't contain a topic {name} with the id {asked}, only with {name_items('id', ids[::-1])}."
+            " Create a ReplayJob with one of these in spec.source.archive.topicId, or without that field"
         )
     return (
-        f"{archive} has nothing of topic {name}: add it to the Archive's spec.topics, or create another ReplayJob with"
-        " the right name, or without spec.source.archive"
+        f"{archive} doesn't contain topic {name}. Add the topic to the Archive's spec.topics, or create another"
+        " ReplayJob with the correct topic name or without spec.source.archive"
     )
 
 
 def describe_unrecorded_loss(archive: str, name: str, numbers: Sequence[int]) -> str:
     """The message for partitions in which an archive still has records that Kafka has lost."""
     return (
-        f"Kafka has lost records of topic {name} in {name_items('partition', [str(n) for n in numbers])}, as in an"
-        f" unclean election, and Archive {archive} still has them at offsets that other records get. The replay is"
-        " planned once the Archive's writer has recorded that. If this lasts, check that the Archive is Ready and"
-        " selects the topic, or create a ReplayJob without spec.source.archive"
+        f"Kafka has lost records of topic {name} in {name_items('partition', [str(n) for n in numbers])}, for example"
+        f" in an unclean leader election. Archive {archive} still contains these records, at offsets that Kafka reuses"
+        " for new records. The replay will be planned after the archive writer has recorded the loss. If this takes"
+        " long, check that the Archive is Ready and selects the topic, or create a ReplayJob without"
+        " spec.source.archive"
     )
 
 
@@ -64,8 +65,8 @@ def explain_denied_topic(archive: Key, namespace: str, name: str, *, is_live: bo
     if is_live or namespace == archive.namespace:
         return None
     return (
-        f"the topic {name} that {archive} has is deleted in Kafka, or in its deletion window, so only ReplayJobs in"
-        f" namespace {archive.namespace} may read it: ask the cluster's owner to create this ReplayJob there"
+        f"topic {name} in {archive} has been deleted from Kafka or is in its deletion window, so only ReplayJobs in"
+        f" namespace {archive.namespace} may read it. Ask the cluster's owner to create this ReplayJob there"
     )
 
 
@@ -107,26 +108,34 @@ def explain_refused_archive(
         return None
     name, title = observed.source.name, f"Archive {archived.archive.name}"
     if observed.source.id == observed.target.id and not spec.target.cluster_ref:
-        return f"the id {observed.source.id} is the target's, and a topic can't be copied onto itself: choose another"
+        return (
+            f"the id {observed.source.id} belongs to the target topic, and a topic can't be copied to itself. Choose"
+            " another id or another target"
+        )
     if stranded := _cut_gaps(archived.stranded, ranges, GapCause.EXPIRED):
         return (
-            f"{title} no longer follows topic {name}, and Kafka has deleted {_describe_gaps(stranded)} since. Create"
-            " one ReplayJob whose range ends before them, and one without spec.source.archive for the rest"
+            f"{title} no longer archives topic {name}, and Kafka has since deleted {_describe_gaps(stranded)}. Create"
+            " one ReplayJob whose range ends before these offsets, and another without spec.source.archive for the"
+            " rest"
         )
     if spec.source.on_expired is OnExpired.SKIP:
         return None
     if missing := _cut_gaps(archived.gaps, ranges, GapCause.EXPIRED):
-        return f"{title} lacks {_describe_gaps(missing)} of topic {name}. {_SKIP}, or choose a range without them"
+        return (
+            f"{title} is missing {_describe_gaps(missing)} of topic {name}. {_SKIP}, or choose a range without these"
+            " offsets"
+        )
     if spec.archive is not None and spec.archive.topic_id is None and (why := _explain_earlier(name, asked, archived)):
         return why
     oldest = archived.chosen.min_ms
     if late := [
         str(number) for number, bounds in asked.items() if _begins_later(bounds, observed.partitions[number], archived)
     ]:
-        first = f" (the topic's oldest record there is of {format_ms(oldest)})" if oldest >= 0 else ""
+        first = f" (the topic's oldest archived record is from {format_ms(oldest)})" if oldest >= 0 else ""
         return (
-            f"the range begins before {title} does, in {name_items('partition', late)} of topic {name}{first}: earlier"
-            f" records have expired, or were never archived. {_SKIP}, or begin the range later or at Earliest"
+            f"the range starts before the first record that {title} contains in {name_items('partition', late)} of"
+            f" topic {name}{first}. Earlier records have expired, or were never archived. {_SKIP}, or start the range"
+            " later or at Earliest"
         )
     return None
 
@@ -137,16 +146,18 @@ def list_archive_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput,
         return []
     name, messages = observed.source.name, []
     if missing := _cut_gaps(archived.gaps, ranges, GapCause.EXPIRED):
-        messages.append(f"{ARCHIVE_LACKS} {_describe_gaps(missing)}: they are skipped, and counted in progress.expired")
+        messages.append(
+            f"{ARCHIVE_LACKS} {_describe_gaps(missing)}. These offsets are skipped, and counted in progress.expired"
+        )
     if compacted := _cut_gaps(archived.gaps, ranges, GapCause.COMPACTED):
         messages.append(
-            f"Kafka may have removed tombstones from {_describe_gaps(compacted)} before the archive got the copy that"
-            " the replay reads, so deleted keys may come back in the target"
+            f"Kafka may have removed tombstones from {_describe_gaps(compacted)} before they were copied to the"
+            " archive, so deleted keys may reappear in the target"
         )
     if others := _find_reached(asked, archived):
         messages.append(
-            f"the archive also has {_describe_others(name, others)}, {NOT_READ}: it reads the id"
-            f" {archived.chosen.topic_id} (spec.source.archive.topicId)"
+            f"the archive also contains {_describe_others(name, others)}, {NOT_READ}. The replay reads the topic with"
+            f" the id {archived.chosen.topic_id} (spec.source.archive.topicId)"
         )
     if archived.live_id not in (
         None,
@@ -177,15 +188,15 @@ def _explain_earlier(name: str, asked: Mapping[int, AskedBounds], archived: Sour
     ]
     if not earlier:
         return None
-    steps = f"Replay that first, and then the id {own.topic_id}"
+    steps = f"Replay the earlier records first, and then the id {own.topic_id}"
     if (point := earlier[-1].restored_ms) is not None and since < point:
         steps = (
-            f"The cluster was restored, so both have some of the records. Replay the id {earlier[-1].topic_id} up to"
-            f" {format_ms(point)}, and then the id {own.topic_id} from that time on"
+            "The cluster was restored, so each topic contains some of the records. Replay the id"
+            f" {earlier[-1].topic_id} up to {format_ms(point)}, and then the id {own.topic_id} from that time onward"
         )
     return (
-        f"the range reaches back into {_describe_others(name, earlier)}, and a replay reads only one topic. {steps},"
-        " each with its id in spec.source.archive.topicId"
+        f"the range also includes records of {_describe_others(name, earlier)}, but a replay can read only one of"
+        f" these topics. {steps}, each with its id in spec.source.archive.topicId"
     )
 
 
