@@ -197,6 +197,6 @@ def test_the_root_key_is_rotated_and_the_archive_is_verified_without_the_former(
     )
     home.run("patch", "secret", "archive-root", "--type=merge", '--patch={"data": {"root.key": null}}')
 
-    assert f"{NAME} is sound" in home.run("sluice", "archive", "verify", NAME, timeout=PATIENCE)
+    assert f"{NAME} is intact" in home.run("sluice", "archive", "verify", NAME, timeout=PATIENCE)
     assert condition(home.wait_ready(archives.KIND, NAME), "Verified")["status"] == "True"
     assert fingerprint in home.run("sluice", "archive", "show", NAME)

@@ -309,7 +309,7 @@ def test_the_third_releases_archive_goes_on_and_its_running_restore_completes_af
     assert (after["archiveId"], after["timeline"]) == (before["archiveId"], before["timeline"])
     writers = space.list("pods", labels={"app.kubernetes.io/name": "sluice-archive"})
     assert [list_tags(pod) for pod in writers if "deletionTimestamp" not in pod["metadata"]] == [{__version__}]
-    assert "main is sound" in space.run("sluice", "archive", "verify", "main", timeout=PATIENCE)
+    assert "main is intact" in space.run("sluice", "archive", "verify", "main", timeout=PATIENCE)
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", s3.access_key)
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", s3.secret_key)
     bucket = (url, f"--endpoint={s3.endpoint}", f"--region={s3.region}", f"--root-key={tmp_path / 'root.key'}")

@@ -126,11 +126,11 @@ class MemoryBucket:
         if self.before:
             await self.before(action, name)
         if self.unreachable:
-            raise BucketUnreachableError(f"{self.url} doesn't answer. Check the endpoint and the network")
+            raise BucketUnreachableError(f"{self.url} didn't return a valid response. Check the endpoint")
         if self.missing:
             raise BucketRefusedError(f"the bucket of {self.url} doesn't exist. Create it, or correct the URL")
         if self.refuses_credentials:
-            raise BucketRefusedError(f"{self.url} refuses the credentials. Correct them")
+            raise BucketRefusedError(f"{self.url} rejects the credentials. Correct them")
 
 
 @dataclass
@@ -168,9 +168,9 @@ class MemoryStore:
         bucket = self.bucket
         await bucket.receive("create", name)
         if bucket.full:
-            raise BucketRefusedError(f"{self.url} is full. Raise its quota, or add space")
+            raise BucketRefusedError(f"{self.url} is full. Increase its quota, or add space")
         if self.lock and not bucket.versioned:
-            raise BucketRefusedError(f"the bucket of {self.url} has no Object Lock. Enable it, or remove lock")
+            raise BucketRefusedError(f"the bucket of {self.url} has no Object Lock. Enable it, or remove spec.lock")
         if (present := bucket.read(name)) is not None and not bucket.ignores_conditions:
             if present != data:
                 raise NameTakenError(f"another writer has created {name} in {self.url}")
@@ -183,7 +183,7 @@ class MemoryStore:
             bucket.after_write("create", name)
         if bucket.lost_answers:
             bucket.lost_answers -= 1
-            raise BucketUnreachableError(f"{self.url} doesn't answer. Check the endpoint and the network")
+            raise BucketUnreachableError(f"{self.url} didn't return a valid response. Check the endpoint")
         return version
 
     async def list(
@@ -208,7 +208,7 @@ class MemoryStore:
     async def delete(self, name: str) -> None:
         await self.bucket.receive("delete", name)
         if not self.may_delete:
-            raise BucketRefusedError(f"{self.url} refuses to delete {name}. Give the credentials this right")
+            raise BucketRefusedError(f"{self.url} refuses to delete {name}. Give the credentials this permission")
         until = max((stored.locked_until or 0 for stored in self.bucket.objects.get(name, [])), default=0)
         if until > self.bucket.clock():
             raise ObjectLockedError(name, until)
@@ -308,7 +308,7 @@ class MemoryVault:
     async def wrap(self, archive_id: str, key: bytes, version: int = 0) -> WrappedKey:
         keys = await self._receive("wrap", archive_id)
         if version > max(keys):
-            raise ArchiveKeyError(f"the key manager lacks version {version} of the root key. Restore a later backup")
+            raise ArchiveKeyError(f"Vault doesn't have version {version} of the root key. Restore a newer backup")
         version = max(version, min(keys)) if version else max(keys)
         return WrappedKey(TRANSIT, version, f"vault:v{version}:{encrypt_to_text(keys[version], key, '')}")
 

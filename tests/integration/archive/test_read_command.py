@@ -42,4 +42,4 @@ async def test_records_are_read_with_only_the_bucket_and_the_root_key(s3: S3Serv
     code, printed, told = await asyncio.to_thread(run, "read", "--topic", "orders", only_a_line=True)
     assert (code, b"  0:1  " in printed, told) == (141, True, b"")
     code, printed, told = await asyncio.to_thread(run, "verify")
-    assert (code, b"is sound" in printed, told) == (0, True, b"")
+    assert (code, b"is intact" in printed, told) == (0, True, b"")

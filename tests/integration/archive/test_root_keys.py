@@ -71,7 +71,7 @@ async def test_a_former_version_wraps_until_it_is_destroyed_and_a_missing_one_is
     await root.destroy_before(archive_id, 2)  # while a later version waits
     late = await root.wrap(archive_id, KEY, 1)
     assert (late.version, await root.unwrap(archive_id, late)) == (2, KEY)
-    with pytest.raises(ArchiveKeyError, match="lacks version 4"):
+    with pytest.raises(ArchiveKeyError, match="doesn't have version 4"):
         await root.wrap(archive_id, KEY, 4)
 
 

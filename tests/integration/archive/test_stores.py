@@ -148,7 +148,7 @@ async def test_the_check_reads_its_object_with_credentials_and_by_a_signed_url(b
     name = await check_bucket(store)
     data = await check_reading(store, name)
     await check_signed_url(store, name, data)
-    with pytest.raises(BucketRefusedError, match="other bytes"):
+    with pytest.raises(BucketRefusedError, match="wrong content"):
         await check_signed_url(store, name, bytes(len(data)))
 
 
@@ -185,7 +185,7 @@ async def test_deleting_without_the_right_names_the_right(bucket: BucketUnderTes
     store = bucket.open(may_delete=False)
     await store.create("keys/1", b"first")
     for request in (store.delete("keys/1"), store.delete_all(["keys/1"])):
-        with pytest.raises(BucketRefusedError, match="right"):
+        with pytest.raises(BucketRefusedError, match="permission"):
             await request
 
 
@@ -304,7 +304,7 @@ async def test_an_archive_begins_in_a_locked_bucket_without_a_right_to_delete(bu
 
 @pytest.mark.parametrize("bucket", ["memory", "s3", "minio", "azure"], indirect=True)
 async def test_a_lock_is_refused_where_the_bucket_has_none(bucket: BucketUnderTest) -> None:
-    with pytest.raises(BucketRefusedError, match=r"[Rr]emove lock"):
+    with pytest.raises(BucketRefusedError, match=r"[Rr]emove spec\.lock"):
         await check_bucket(bucket.open(LOCK))
 
 

@@ -132,7 +132,7 @@ def test_each_committed_record_is_archived_once_over_kills_and_a_zombie(writers:
     successor = take_over(5)
     zombie.send_signal(signal.SIGCONT)
     code, summary = outcome(zombie)
-    assert (code, "another worker has written commit" in summary["error"]) == (ExitCode.FENCED, True)
+    assert (code, "another archive writer has written" in summary["error"]) == (ExitCode.FENCED, True)
     writers.await_all()
     successor.terminate()
     assert outcome(successor) == (ExitCode.STOPPED, {"result": "stopped", "code": "STOPPED"})

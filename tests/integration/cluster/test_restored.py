@@ -35,7 +35,7 @@ async def test_a_backup_in_another_namespace_starts_no_node_and_the_original_goe
         await apply_cluster(copy)
         copy.index.put(await copy.body(copy.cluster))
         with pytest.raises(
-            UserError, match=f"belong to namespace {world.namespace}, so Sluice starts no node here"
+            UserError, match=f"belong to namespace {world.namespace}, so Sluice doesn't start any Kafka node"
         ) as refused:
             await copy.reconcilers["MessagingCluster"].reconcile([copy.cluster])
         assert refused.value.reason is Reason.IDENTITY_MISMATCH

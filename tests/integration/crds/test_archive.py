@@ -32,7 +32,7 @@ def test_an_archive_is_taken(api: Api, changes: dict[str, object]) -> None:
         ({"storage": {"url": "az://acme"}, "lock": "Governance"}, "lock objects only in S3"),
         ({"encryption": {}}, "set either secretName or vault"),
         ({"encryption": {"secretName": "root", "vault": VAULT}}, "set either secretName or vault"),
-        ({"encryption": {"confirmedCopy": "ab", "vault": VAULT}}, "confirmedCopy is for a root key in a Secret"),
+        ({"encryption": {"confirmedCopy": "ab", "vault": VAULT}}, "confirmedCopy only applies to a root key"),
         ({"keep": "6m"}, "m means minutes"),
         ({"lateAfter": "30s"}, "set at least 1m"),
         ({"verify": {"schedule": "weekly"}}, "cron expression with five fields"),

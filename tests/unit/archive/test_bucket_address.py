@@ -55,7 +55,7 @@ def test_a_url_names_its_store_bucket_and_prefix(url: str, location: tuple[objec
         (BucketAddress("s3://minio:9000/acme"), "set endpoint"),
         (BucketAddress("s3://me:hush@acme/main"), "in a Secret"),
         (BucketAddress("https://acme.blob.core.windows.net/kafka?sig=hush"), "in a Secret"),
-        (BucketAddress("s3://acme/../main"), "Use letters"),
+        (BucketAddress("s3://acme/../main"), "Use only letters"),
         (BucketAddress("s3://acme", "http://me:hush@127.0.0.1", credentials=AWS), "without credentials"),
         (BucketAddress("s3://acme", "http://127.0.0.1:99999", credentials=AWS), "https://HOST:PORT"),
         (BucketAddress("s3://acme", ENDPOINT, "EU West", credentials=AWS), "such as eu-west-1"),
@@ -131,7 +131,7 @@ async def test_gcs_signs_with_the_service_account_of_a_secret() -> None:
 def test_an_endpoint_that_ends_with_the_bucket_is_shown_whole_with_the_remedy() -> None:
     store: Any = open_store(BucketAddress("s3://acme/main", f"{ENDPOINT}/acme", credentials=AWS))
     said = str(store.explain_failure("list versions", "status code: 404 <Code>NoSuchKey</Code>"))
-    assert f"at {ENDPOINT}/acme can't" in said
+    assert f"at {ENDPOINT}/acme: " in said
     assert "Remove the bucket's name from the endpoint" in said
 
 

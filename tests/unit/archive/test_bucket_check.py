@@ -31,7 +31,7 @@ def no_retries(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.parametrize(
     ("fault", "message"),
-    [("ignores_conditions", "ignores If-None-Match"), ("ignores_locks", "without its lock"), ("full", "is full")],
+    [("ignores_conditions", "ignores If-None-Match"), ("ignores_locks", "without an object lock"), ("full", "is full")],
 )
 async def test_a_store_that_cannot_keep_an_archive_fails_each_check_and_is_not_littered(
     fault: str, message: str
@@ -90,7 +90,7 @@ async def serve_answer(status: int, body: str, **options: Any) -> AsyncIterator[
         (507, "XMinioStorageFull", BucketRefusedError, "is full"),
         (403, "QuotaExceeded", BucketRefusedError, "is full"),
         (403, "SignatureDoesNotMatch", BucketRefusedError, "Correct or renew"),
-        (403, "AccessDenied", BucketRefusedError, "this right"),
+        (403, "AccessDenied", BucketRefusedError, "permission for this operation"),
         (403, "InvalidObjectState", BucketRefusedError, "offline storage"),
         (400, "AuthorizationHeaderMalformed", BucketRefusedError, "Set region"),
         (501, "NotImplemented", BucketRefusedError, "conditional writes"),
@@ -154,6 +154,6 @@ async def test_all_three_clients_trust_a_server_only_with_its_ca(tmp_path: Any) 
         await reader.close()
         store, reader = open_store(BucketAddress("s3://acme", endpoint, None, AWS)), open_signed_reader()
         for request in (store.get("a"), store.get_oldest("a"), reader.read(endpoint, 0, 1)):
-            with pytest.raises(BucketRefusedError, match="set the store's CA"):
+            with pytest.raises(BucketRefusedError, match="configure the CA"):
                 await request
         await reader.close()

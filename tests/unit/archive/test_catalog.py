@@ -211,7 +211,7 @@ async def test_a_reader_notices_a_commit_that_does_not_follow_the_one_before():
     archive = await archive_orders(3)
     objects, other = archive.catalog.commit_chain.objects, encode_commit(await archive.catalog.read_commit(2))
     archive.bucket.overwrite(commit_name(2), objects.seal(commit_name(2), other))
-    with pytest.raises(DamagedArchiveError, match="doesn't follow the one before"):
+    with pytest.raises(DamagedArchiveError, match="doesn't match the hash of the previous object"):
         await read_offsets(await archive.reopen())
 
 
@@ -238,7 +238,7 @@ async def test_a_listing_that_lacks_a_chunk_is_damage():
     await archive.catalog.amend(
         ReplacedKey(archive.head.chunks[0].key, await archive.catalog.begin_listing().finish(), 1)
     )
-    with pytest.raises(DamagedArchiveError, match="lacks chunks of commit 1"):
+    with pytest.raises(DamagedArchiveError, match="is missing chunks of archive commit 1"):
         await read_offsets(archive.repository)
 
 
@@ -266,7 +266,7 @@ async def test_two_clusters_cannot_begin_the_same_timeline():
     archive = await archive_orders(1)
     late = await archive.reopen()
     await archive.catalog.amend(NewTimeline(2, "one"))
-    with pytest.raises(NameTakenError, match="another cluster has begun timeline 2"):
+    with pytest.raises(NameTakenError, match="another cluster has already started archive generation 2"):
         await late.catalog.amend(NewTimeline(2, "another"))
 
 
@@ -286,12 +286,12 @@ async def test_an_empty_archive_has_nothing_and_a_commit_beyond_the_head_is_refu
     assert (await catalog.topics(), await catalog.extents(ORDERS), await catalog.summarize()) == ([], {}, 0)
     assert (await catalog.find_point(), await catalog.find_point(5), await catalog.commit_at(5)) == (None, None, None)
     assert [chunk async for chunk in catalog.chunks({PartitionId(ORDERS, 0): (0, MAX_OFFSET)})] == []
-    with pytest.raises(ArchiveError, match="has no commit 1"):
+    with pytest.raises(ArchiveError, match="archive commit 1 doesn't exist"):
         await catalog.extents(ORDERS, as_of=1)
 
 
 async def test_a_prefix_without_an_archive_is_refused_and_stays_empty():
     bucket = MemoryBucket()
-    with pytest.raises(ForeignBucketError, match="has no archive"):
+    with pytest.raises(ForeignBucketError, match="doesn't contain an archive"):
         await ArchiveRepository.open(bucket.open(), make_root_key())
     assert not bucket.objects

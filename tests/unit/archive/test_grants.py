@@ -146,5 +146,5 @@ async def test_erased_keys_that_leave_no_room_are_never_left_out(archive: Filled
 
 @pytest.mark.parametrize("data", [b"", b"https://bucket?signature"])
 def test_other_bytes_are_refused_without_being_quoted(data: bytes) -> None:
-    with pytest.raises(ValueError, match=r"^the grant is malformed$"):
+    with pytest.raises(ValueError, match=r"^its access grant is malformed$"):
         ArchiveGrant.from_bytes(data)

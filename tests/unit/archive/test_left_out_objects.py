@@ -49,7 +49,9 @@ async def test_an_added_object_is_named_with_both_ways_out_and_both_work(name, c
     archive = await make_archive(make_root())
     copy = MemoryBucket(objects=dict(archive.bucket.objects))
     archive.bucket.overwrite(name, CONTENTS[contents])
-    with pytest.raises(ArchiveError, match=f"added {name}, move it out .* locked, copy the prefix .*allowMissing"):
+    with pytest.raises(
+        ArchiveError, match=f"added {name}, move the object out .* locked, copy the prefix .*allowMissing"
+    ):
         await read_values(archive, f"commits/{5:020}", "keys/", "commits/", "amendments/", "summaries/")
     assert await read_values(archive, name) == ([b"stays"], (name,))
     assert await read_values(archive, store=copy.open()) == ([b"stays"], ())
@@ -89,7 +91,7 @@ async def test_a_consent_never_leaves_out_an_intact_object():
 async def test_a_damaged_amendment_warns_of_erased_keys_and_no_consent_covers_it_before_an_intact_one():
     archive, name = await make_archive(), f"amendments/{2:020}"
     archive.bucket.damage(name)
-    with pytest.raises(DamagedArchiveError, match="erased or expired records may come back"):
+    with pytest.raises(DamagedArchiveError, match="erased or expired records may reappear"):
         await read_values(archive)
     archive.bucket.damage(name)
     await archive.erase(archive.orders, b"carl", "another")
@@ -100,5 +102,5 @@ async def test_a_damaged_amendment_warns_of_erased_keys_and_no_consent_covers_it
 
 async def test_a_wrong_root_key_is_not_taken_for_an_added_keyring():
     archive = await make_archive()
-    with pytest.raises(ArchiveError, match=r"nothing else opens the archive$"):
+    with pytest.raises(ArchiveError, match=r"no other key can decrypt the archive$"):
         await ArchiveRepository.open(archive.store, make_root_key(2))

@@ -122,7 +122,9 @@ async def test_a_chunk_opens_only_unchanged_and_in_its_own_place():
         *(("an-archive", chunk._replace(**change), KEY, sealed) for change in moved),
         *(("an-archive", chunk, KEY, data) for data in (*changed, sealed[:-1], b"")),
     ):
-        with pytest.raises(DamagedArchiveError, match=r"was changed where it has offsets \d to 8 of partition"):
+        with pytest.raises(
+            DamagedArchiveError, match=r"changed in the part that contains offsets \d to 8 of partition"
+        ):
             open_chunk(*attempt)
 
 
@@ -151,7 +153,7 @@ async def test_the_newest_index_key_seals_and_a_reader_without_it_says_so():
     chain = CommitChain(bucket.open(), "an-archive", {**INDEX_KEYS, 2: b"j" * 32})
     await chain.append(replace(FULL_COMMIT, number=2))
     assert [(await chain.read(number)).number for number in (1, 2)] == [1, 2]
-    with pytest.raises(ArchiveKeyError, match="needs index key 2"):
+    with pytest.raises(ArchiveKeyError, match="is encrypted with index key 2"):
         await open_chain(bucket).find_head()
 
 
@@ -258,7 +260,7 @@ async def test_a_chain_that_ends_below_a_known_commit_was_cut_off(witness):
     for number in (63, 64):
         bucket.lose(commit_name(number))
     for _ in range(2):
-        with pytest.raises(DamagedArchiveError, match="commits were cut off"):
+        with pytest.raises(DamagedArchiveError, match="newest commits are missing"):
             await chain.find_head(64 if witness == "caller" else 0)
 
 
@@ -284,7 +286,7 @@ async def test_a_missing_amendment_is_never_passed_over_since_it_may_erase_a_key
     with pytest.raises(DamagedArchiveError, match="is missing"):
         await AmendmentChain(bucket.open(), "an-archive", INDEX_KEYS).refresh()
     bucket.lose(amendment_name(4))
-    with pytest.raises(DamagedArchiveError, match="amendments were cut off"):
+    with pytest.raises(DamagedArchiveError, match="newest amendments are missing"):
         await writer.refresh()
 
 

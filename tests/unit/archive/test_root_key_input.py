@@ -51,14 +51,14 @@ async def test_a_key_without_a_confirmed_copy_only_opens(confirmed: str | None) 
 
 
 def test_a_confirmation_of_another_key_is_named_as_the_cause() -> None:
-    with pytest.raises(ArchiveKeyError, match=r"^encryption\.confirmedCopy is the fingerprint of no key in the Secret"):
+    with pytest.raises(ArchiveKeyError, match=r"^encryption\.confirmedCopy doesn't match the fingerprint of any key"):
         SecretRootKey({"key": KEY}, compute_fingerprint(bytes(32))).check_confirmed()
 
 
 async def test_the_wrong_kind_of_root_key_is_named() -> None:
     vault = MemoryVault()
     await vault.create("id")
-    with pytest.raises(ArchiveKeyError, match="is in Vault"):
+    with pytest.raises(ArchiveKeyError, match="is stored in Vault"):
         await make_root_key().unwrap("id", await vault.wrap("id", KEY))
 
 
@@ -80,14 +80,14 @@ async def test_a_key_manager_in_a_namespace_over_tls_tells_an_ended_token_a_seal
         root = VaultRootKey(VaultAddress(url, namespace="team", ca=ca, token="mine\n"))
         await root.create("id")
         valid.clear()
-        with pytest.raises(ArchiveKeyError, match=r"^the key manager at https://.* Renew the token.* mount"):
+        with pytest.raises(ArchiveKeyError, match=r"^Vault at https://.* Renew the token.* mount"):
             await root.create("id")
         sealed = True
-        with pytest.raises(KeyManagerUnreachableError, match=r"^the key manager at https://.* Unseal"):
+        with pytest.raises(KeyManagerUnreachableError, match=r"^Vault at https://.* Unseal"):
             await root.create("id")
-        with pytest.raises(ArchiveKeyError, match="set the server's CA"):
+        with pytest.raises(ArchiveKeyError, match="configure the server's CA"):
             await VaultRootKey(VaultAddress(url, token="any")).create("id")
-        with pytest.raises(ArchiveKeyError, match="needs credentials"):
+        with pytest.raises(ArchiveKeyError, match="token for Vault is missing or invalid"):
             VaultRootKey(VaultAddress(url, token=" "))
     finally:
         await server.close()

@@ -143,7 +143,7 @@ def make_batches(*offsets: int, **choices) -> list[bytes]:
         (make_batches(36, 38), "offset 38 is out of place"),
         (make_batches(36), "the commit counts 2, and the batches 1"),
         (make_batches(36, 37, attributes=0x20), "marker"),
-        ([*make_batches(36), make_batch([ArchivedRecord(None, b"v", 6, (), 37)])], "later than its commit says"),
+        ([*make_batches(36), make_batch([ArchivedRecord(None, b"v", 6, (), 37)])], "has a later timestamp than"),
     ],
 )
 async def test_batches_that_were_wrong_before_they_were_sealed_are_found(archive, batches, problem):

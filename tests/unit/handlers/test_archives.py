@@ -39,7 +39,7 @@ async def test_whoever_replaces_keys_is_recorded_and_a_request_that_is_not_under
     await guard_archive(body, patch, old=None, userinfo={"username": "ann"})
     assert patch == {"metadata": {"annotations": {"sluice.dev/keys-replaced-by": "ann"}}}
     body["metadata"]["annotations"]["sluice.dev/replace-keys"] = "orders"
-    with pytest.raises(kopf.AdmissionError, match="Set topic NAME"):
+    with pytest.raises(kopf.AdmissionError, match="Use topic NAME"):
         await guard_archive(body, {}, old=None, userinfo={"username": "ann"})
 
 
@@ -50,7 +50,7 @@ def select(**rule):
 @pytest.mark.parametrize(
     ("changes", "sentence"),
     [
-        ({"clusterRef": {"name": "demo", "namespace": "other"}}, "create it in other"),
+        ({"clusterRef": {"name": "demo", "namespace": "other"}}, "Create it in namespace other"),
         (select(operator="in", values=["a"]), "operator in is unknown"),
         (select(operator="NotIn"), "needs values"),
         (select(operator="Exists", values=["a"]), "takes no values"),

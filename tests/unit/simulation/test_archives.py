@@ -84,7 +84,7 @@ def test_a_replay_waits_until_the_writer_has_recorded_an_unclean_election_and_co
         key = simulation.replays.all[0].key
         ready = simulation.get_condition(key)
         assert ready["reason"] == "ArchiveBehind"
-        assert ready["message"].startswith("Kafka has lost records of topic orders in partition 0, as in an unclean")
+        assert ready["message"].startswith("Kafka has lost records of topic orders in partition 0, for example in")
         simulation.faults.mend(then=70)
         assert simulation.get_status(key)["phase"] == "Completed"
         source, target = (simulation.clients.history.find(simulation.kafka, name) for name in ("orders", key.name))
@@ -110,7 +110,7 @@ def test_an_erasure_names_the_archive_of_a_deleted_archive_object():
         simulation.expiry.erase(name="orders", then=5)
         (copy,) = simulation.get_status(Key("Erasure", "shop", "request-1"))["copies"]
         assert copy["where"] == f"archive {archive_id}"
-        assert copy["why"].startswith(f"Archive {ARCHIVE.namespace}/{ARCHIVE.name} wrote it")
+        assert copy["why"].startswith(f"it was written by Archive {ARCHIVE.namespace}/{ARCHIVE.name}")
         assert copy["why"].endswith("apply that Archive again, and then erase the key again")
         simulation.storage.apply_archive(then=12)
         simulation.expiry.erase(name="orders", then=12)
@@ -138,7 +138,7 @@ def test_a_restore_whose_positions_have_expired_ends_when_it_is_begun_again_as_i
         simulation.obstacles.arrange(simulation.kafka, "lost pack")
         simulation.wait(20)
         simulation.faults.skip(time="10d")
-        assert "or they expired" in simulation.get_status(CLUSTER)["restore"]["message"]
+        assert "the group's offsets expired" in simulation.get_status(CLUSTER)["restore"]["message"]
 
 
 def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_password():
@@ -175,7 +175,7 @@ def test_an_erasure_before_a_takeover_lists_the_archive_and_another_one_afterwar
         simulation.disasters.lose_everything(point="none", order=0, then=12)
         simulation.expiry.erase(name="customers")
         (copy,) = simulation.get_status(Key("Erasure", "shop", "request-1"))["copies"]
-        assert (copy["where"], "here again when it follows this one" in copy["why"]) == (str(ARCHIVE), True)
+        assert (copy["where"], "here again after the archive has switched" in copy["why"]) == (str(ARCHIVE), True)
         simulation.disasters.take_over(then=70)
         simulation.expiry.check_calm()
         assert not simulation.expiry.hidden
@@ -201,7 +201,7 @@ def test_the_command_approves_a_restore_only_if_it_names_its_plan():
         before = simulation.get(CLUSTER)["metadata"].get("annotations")
         wrong = approve_restore(simulation, "--plan", "0123abcd")
         assert wrong.exit_code == 1
-        assert f"you named plan 0123abcd, but the plan of {CLUSTER.name} is {plan}" in wrong.output
+        assert f"you specified plan 0123abcd, but the current restore plan of {CLUSTER.name} is {plan}" in wrong.output
         simulation.wait(12)
         assert simulation.get(CLUSTER)["metadata"].get("annotations") == before
         assert simulation.get_status(CLUSTER)["restore"]["phase"] == "AwaitingApproval"
@@ -211,7 +211,10 @@ def test_the_command_approves_a_restore_only_if_it_names_its_plan():
         simulation.wait(40)
         assert simulation.get_status(CLUSTER)["restore"]["phase"] == "Completed"
         late = approve_restore(simulation, "--plan", plan)
-        assert (late.exit_code, f"no restore of {CLUSTER.name} waits for approval" in late.output) == (1, True)
+        assert (late.exit_code, f"{CLUSTER.name} has no restore that is waiting for approval" in late.output) == (
+            1,
+            True,
+        )
 
 
 def test_breaking_the_glass_begins_a_restore_without_approvals_and_the_audit_log_has_the_reason():
@@ -219,7 +222,7 @@ def test_breaking_the_glass_begins_a_restore_without_approvals_and_the_audit_log
         await_approval(simulation)
         simulation.disasters.allow_restore()
         broken = approve_restore(simulation, "--break-glass", "no approver is awake")
-        assert (broken.exit_code, "the glass is broken" in broken.output) == (0, True)
+        assert (broken.exit_code, "may start without approvals" in broken.output) == (0, True)
         simulation.wait(40)
         assert simulation.get_status(CLUSTER)["restore"]["phase"] == "Completed"
         (audit,) = simulation.kafka.topics["sluice-replay-audit"].partitions

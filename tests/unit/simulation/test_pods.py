@@ -71,7 +71,7 @@ def test_nodes_that_velero_restores_into_another_namespace_are_stopped_and_the_o
             unowned = {"metadata": {"ownerReferences": None}}
             kubernetes.merge("StatefulSet", CLUSTER.namespace, body["metadata"]["name"], unowned)
         simulation.wait(70)
-        assert "starts no node here, and has stopped the restored nodes" in simulation.get_condition(copy)["message"]
+        assert "any Kafka node here, and has stopped the restored nodes" in simulation.get_condition(copy)["message"]
         assert {one["spec"]["replicas"] for one in kubernetes.peek_all("StatefulSet", copy.namespace)} == {0}
         assert not kubernetes.peek_all("Pod", copy.namespace)
         assert kubernetes.peek_all("PersistentVolumeClaim", copy.namespace)

@@ -72,7 +72,7 @@ def test_pointers_from_before_a_restore_are_left_out_and_the_archive_has_their_r
     with story("recoveries", 3) as simulation:
         simulation.pointers.fail()
         simulation.moves.lose_kafka(how="deleted")
-        assert any("only pointers aren't sent" in notice.text for notice in simulation.notices)
+        assert any("only point to an offset can't be sent" in notice.text for notice in simulation.notices)
 
 
 def test_a_finished_rewind_of_an_earlier_release_is_known_under_a_new_name_and_can_be_undone():
@@ -106,8 +106,8 @@ def test_after_a_restore_a_rewind_is_not_undone_and_one_that_the_point_lacks_say
         simulation.finished.rewind(to="the end")
         simulation.moves.lose_kafka(how="another name", point="older", is_busy=True)
         simulation.finished.undo()
-        assert "former offsets name other records now" in simulation.get_condition(REWIND)["message"]
-        assert "may be where it was before" in simulation.get_condition(REWIND._replace(name="rewind-2"))["message"]
+        assert "previous offsets now refer to different records" in simulation.get_condition(REWIND)["message"]
+        assert "may have undone the Rewind" in simulation.get_condition(REWIND._replace(name="rewind-2"))["message"]
 
 
 def test_a_rewind_that_was_under_way_when_kafka_was_lost_does_not_move_its_group_twice():
@@ -119,7 +119,7 @@ def test_a_rewind_that_was_under_way_when_kafka_was_lost_does_not_move_its_group
             simulation.kafka.produce(ORDERS, 0, b"unread")
             simulation.moves.lose_kafka(how="deleted")
         assert await_end(simulation, REWIND)["phase"] == "Refused"
-        assert "may have moved the group already" in simulation.get_condition(REWIND)["message"]
+        assert "may already have moved the group" in simulation.get_condition(REWIND)["message"]
 
 
 @pytest.mark.parametrize(("how", "phase"), [("deleted", "AlreadyCompleted"), ("another name", "Refused")])

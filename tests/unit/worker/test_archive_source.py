@@ -322,9 +322,9 @@ async def test_a_store_that_fails_now_and_then_aborts_no_transaction(source: Arc
 @pytest.mark.parametrize(
     ("cause", "said"),
     [
-        ("no grant", "the grant is missing"),
-        ("another archive", "another archive"),
-        ("unreachable", "doesn't answer"),
+        ("no grant", "its access grant is missing"),
+        ("another archive", "a different archive"),
+        ("unreachable", "didn't return a valid response"),
         ("expired", "has expired"),
         ("no writer", "Kafka has deleted offset 0"),
     ],

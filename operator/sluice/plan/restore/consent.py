@@ -140,7 +140,7 @@ def warn_of_missing_records(plan: RestorePlan, positions: Positions) -> list[str
         names = sorted({sample.reason for counts in damaged.values() for sample in counts.samples})
         firsts = [f"{sample.offset} of {place}" for place, counts in damaged.items() for sample in counts.samples]
         warnings.append(
-            f"the restore skipped {offsets} of {describe_partitions(list(damaged))} that were stored in the damaged"
+            f"the restore skipped {offsets} of {describe_partitions(list(damaged))} from the damaged"
             f" {name_items('object', names)}. The gaps start at the original offsets {join_some(firsts)}"
         )
     lacking = {

@@ -47,7 +47,7 @@ class VaultBackups(Subject):
         (audit,) = simulation.kafka.topics[_AUDIT].partitions
         entries = sum(_ROTATED.encode() in record.value for record in audit.records())
         # The manual: an Event stands in for an entry that Kafka refuses, as it does one with a date in the future.
-        entries += sum(one.reason == "NotRecorded" and "new version" in one.text for one in notices)
+        entries += sum(one.reason == "NotRecorded" and "added version" in one.text for one in notices)
         if min(len(told), entries) < rotations:
             details = f"{rotations} rotations, {len(told)} Events and {entries} entries"
             simulation.violate("each rotation has an Event and an audit entry", details)

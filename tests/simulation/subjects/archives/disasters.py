@@ -175,7 +175,7 @@ class Disasters(Subject):
         simulation = self.simulation
         for key, kafka in list(self.restoring.items()):
             status = simulation.get_status(key).get("restore") or {}
-            if "or they expired" in status.get("message", ""):
+            if "the group's offsets expired" in status.get("message", ""):
                 if simulation.now - datetime.fromisoformat(status["startTime"]).timestamp() < _OFFSETS_SECONDS:
                     simulation.violate("a restore keeps its positions", f"{key}: {status}")
                 restored = [name for name in kafka.topics if name in (*NAMES, *_OWN) or name.startswith(_PREFIXES)]
@@ -191,7 +191,9 @@ class Disasters(Subject):
         for name in self._list_unapproved():
             self.approve(name=name, user="bob", then=60)
         for key in list(self.restoring) if simulation.storage.was_damaged else ():
-            if job := re.search(r"delete Job (\S+):", simulation.get_status(key).get("restore", {}).get("message", "")):
+            if job := re.search(
+                r"delete Job (\S+)\.\s", simulation.get_status(key).get("restore", {}).get("message", "")
+            ):
                 simulation.delete(Key("Job", key.namespace, job[1]))
                 simulation.wait(60)
 
@@ -253,7 +255,9 @@ class Disasters(Subject):
                     simulation.violate(_EXACT, f"{topic.name}-{partition} has {copies[copied.index(None)]}")
                 if (lost := simulation.obstacles.may_lack(key, (topic.topic_id, partition), warnings)) is not None:
                     whole = [one for one in at_point if one in copied or one.record.offset in lost]
-                    is_exact = not lost and not re.search(rf"no exact copy of [^:]* {topic.name}\b", warnings)
+                    is_exact = not lost and not re.search(
+                        rf"no exact copy of (?:(?! as of ).)* {topic.name}\b", warnings
+                    )
                     simulation.contents.check_point_copy(
                         commit, topic, partition, whole, _EXACT, compacted_by, is_exact=is_exact
                     )

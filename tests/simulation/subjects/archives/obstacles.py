@@ -69,12 +69,12 @@ class RestoreObstacles(Subject):
     def may_lack(self, key, place, warnings):
         """The offsets that a completed restore may lack in a partition; None if it has holes, which may be any."""
         consents = self._consents.get(key, ())
-        if "the archive lacks the offsets" in warnings or "expired in the archive during the restore" in warnings:
+        if "the archive is missing the offsets" in warnings or "expired from the archive during" in warnings:
             if not any(entry.startswith(_HOLES) for entry in consents):
                 self.simulation.violate("a hole needs a consent", warnings)
             return None
         chunks = [chunk for entry in consents for chunk in self._given_up.get(entry, ()) if chunk.place == place]
-        is_told = "that needed the damaged" in warnings
+        is_told = "from the damaged" in warnings
         return {offset for chunk in chunks if is_told for offset in range(chunk.first, chunk.end)}
 
     def check(self):

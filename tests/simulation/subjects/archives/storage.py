@@ -71,7 +71,7 @@ class StorageFaults(Faults):
             storage.verifying_until = 0
             simulation.wait(90)
             verified = simulation.get_condition(ARCHIVE, "Verified")
-            if "the writer copies again" in verified.get("message", "") and verified["reason"] == "RecordsDamaged":
+            if "writer is copying again" in verified.get("message", "") and verified["reason"] == "RecordsDamaged":
                 simulation.wait(120)
                 storage.check_repairs()
 
@@ -251,7 +251,7 @@ class ArchiveStorage(Subject):
 
     def check_repairs(self):
         verified = self.simulation.get_condition(ARCHIVE, "Verified")
-        if "the writer copies again" in verified.get("message", "") and self.simulation.is_ready(ARCHIVE):
+        if "writer is copying again" in verified.get("message", "") and self.simulation.is_ready(ARCHIVE):
             self.simulation.violate("while Kafka has damaged records, the writer copies them again", verified)
 
     def heal(self):

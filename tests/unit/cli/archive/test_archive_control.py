@@ -93,16 +93,16 @@ async def test_show_tells_the_restore_point_or_what_is_missing(world):
     assert (code, "not opened yet" in told) == (1, True)
     for command in ("verify", "rotate"):
         code, told = await run(command)
-        assert (code, "hasn't opened an archive" in told) == (1, True)
+        assert (code, "hasn't opened or created the archive" in told) == (1, True)
     await start(world)
     code, told = await run("show")
     assert code == 0
     assert f"Restore point:     {world.status(MAIN)['restorePoint']}" in told
     assert f"{make_root_key().name}, in Secret archive-root" in told
-    assert "Whole points:      all\nExact points:      all" in told
+    assert "Complete points:   all\nExact points:      all" in told
     world.merge(MAIN, {"status": {"olderPoints": {"wholeSince": None, "exactSince": "2020-02-02T00:00:00Z"}}})
     told = (await run("show"))[1]
-    assert "Whole points:      none" in told
+    assert "Complete points:   none" in told
     assert "Exact points:      since 2020-02-02T00:00:00Z" in told
     assert json.loads((await run("show", "-o json"))[1])["archiveId"] == world.status(MAIN)["archiveId"]
 
@@ -115,7 +115,7 @@ async def test_show_fails_if_nobody_has_updated_a_ready_status_for_long(world, f
     assert (await run("show", flags))[0] == 0
     world.now += timedelta(hours=3)
     code, told = await run("show", flags)
-    assert (world.condition(MAIN)[0], code, "the status is out of date" in told) == ("True", 1, True)
+    assert (world.condition(MAIN)[0], code, "status is out of date" in told) == ("True", 1, True)
 
 
 async def test_show_fails_for_a_ready_archive_that_replays_cannot_read(world):
@@ -155,7 +155,7 @@ async def test_show_doesnt_call_all_points_whole_if_the_archive_has_gaps(world):
     conditions = world.status(MAIN)["conditions"]
     with_gaps = [one | {"status": "False"} if one["type"] == "WithoutGaps" else one for one in conditions]
     world.merge(MAIN, {"status": {"conditions": with_gaps}})
-    assert "Whole points:      all (apart from gaps; see WithoutGaps)" in (await run("show"))[1]
+    assert "Complete points:   all (apart from gaps; see WithoutGaps)" in (await run("show"))[1]
 
 
 async def test_show_names_twenty_topics_and_all_of_them_in_json(world):
@@ -173,7 +173,7 @@ async def test_show_names_twenty_topics_and_all_of_them_in_json(world):
 async def test_verify_never_reports_an_earlier_result(world):
     await start(world)
     code, told = await run("verify")
-    assert (code, told.startswith("main is sound: decrypted and checked 1 commit")) == (0, True)
+    assert (code, told.startswith("main is intact: decrypted and checked 1 commit")) == (0, True)
     await commit(world)
     await commit(world)
     await go_on(world, MAIN, 61)
@@ -186,7 +186,7 @@ async def test_verify_goes_on_when_it_is_run_again(world):
     await start(world)
     world.has_operator = False
     code, told = await run("verify", "--timeout 0")
-    assert (code, "hasn't begun. Check that the operator runs" in told) == (3, True)
+    assert (code, "hasn't started. Check that the operator is running" in told) == (3, True)
     await go_on(world, MAIN)
     request = world.status(MAIN)["verification"]["request"]
     code, told = await run("verify", "--timeout 0")
@@ -227,7 +227,7 @@ async def test_an_existing_file_is_neither_overwritten_nor_taken_for_the_new_key
     await start(world)
     (tmp_path / "new.key").write_text(text)
     code, told = await run("rotate", "--new-key-file new.key")
-    assert (code, "isn't overwritten" in told) == (1, True)
+    assert (code, "doesn't overwrite" in told) == (1, True)
     assert ((tmp_path / "new.key").read_text(), list(read_keys(world))) == (text, ["key"])
 
 
@@ -261,8 +261,8 @@ async def test_a_paused_archive_gets_no_request(world):
 async def test_leaked_keys_are_replaced_and_a_mistake_is_refused(world):
     await start(world)
     code, told = await run("rotate", "--leaked orders")
-    assert (code, told.startswith("--leaked orders isn't understood")) == (2, True)
-    for keys, refusal in (("topic nothing", "names no key"), ("replay ns/nothing", "no ReplayJob ns/nothing")):
+    assert (code, told.startswith("--leaked orders isn't a valid request")) == (2, True)
+    for keys, refusal in (("topic nothing", "doesn't match any"), ("replay ns/nothing", "no ReplayJob ns/nothing")):
         code, told = await run("rotate", "--timeout 10 --leaked", keys)
         assert (code, refusal in told) == (1, True)
     code, told = await run("rotate", "--leaked index")
@@ -275,13 +275,13 @@ async def test_leaked_keys_are_replaced_and_a_mistake_is_refused(world):
         positions={PartitionId(topic_id, 0): ArchivePosition(0, 0)},
     )
     code, told = await run("rotate", "--leaked", "topic orders")
-    assert (code, "writes the records again" in told) == (3, True)
+    assert (code, "will re-encrypt the records" in told) == (3, True)
     request = world.get(MAIN)["metadata"]["annotations"]["sluice.dev/replace-keys"]
     assert await run("rotate", "--leaked", "topic  orders") == (code, told)
     assert world.get(MAIN)["metadata"]["annotations"]["sluice.dev/replace-keys"] == request
 
     code, told = await run("rotate", "--timeout 10 --leaked", "topic ordres")
-    assert (code, "names no key" in told) == (1, True)
+    assert (code, "doesn't match any" in told) == (1, True)
     code, told = await run("rotate", "--timeout 10 --leaked index")
-    assert (code, "the writer has new keys. The rest waits for an earlier request" in told) == (3, True)
+    assert (code, "will be re-encrypted after an earlier request has finished" in told) == (3, True)
     assert len(await (await open_bucket(world)).keyrings.index_keys()) == 3

@@ -159,14 +159,14 @@ async def test_missed_tombstones_and_lost_records_are_told(archive):
 async def test_what_has_expired_or_is_not_archived_yet_is_told(archive):
     await fill(archive, archive.add_topic("orders"), 3)
     await archive.catalog.amend(ArchiveExpiry(2))
-    expired = "orders-0: offsets 0 to 1 have expired in the archive, or are older than it\n"
-    assert await read_offsets() == (0, [2, 3, 4, 5], "orders-0: the archive begins at offset 2\n")
+    expired = "orders-0: offsets 0 to 1 have expired from the archive, or were deleted before archiving started\n"
+    assert await read_offsets() == (0, [2, 3, 4, 5], "orders-0: the archive starts at offset 2\n")
     assert await read_offsets("--from 0") == await read_offsets("--from 2027-01-01") == (3, [2, 3, 4, 5], expired)
     assert (await read_offsets("--to 2027-01-01T12:00:05Z"))[:2] == (3, [])
-    assert await read_offsets("--from 5 --to 9") == (3, [5], "orders-0: the offsets from 6 on aren't archived\n")
+    assert await read_offsets("--from 5 --to 9") == (3, [5], "orders-0: offsets 6 and higher haven't been archived\n")
     code, offsets, told = await read_offsets("--from 4 --to 2027-01-02")
     assert (code, offsets) == (3, [4, 5])
-    assert "orders is archived until 2027-01-01T12:00:20.000Z" in told
+    assert "orders is only archived up to 2027-01-01T12:00:20.000Z" in told
     points = await run("--points --from 2027-01-01")
     assert (points.exit_code, len(points.stdout.splitlines())) == (3, 2)
     assert "before 2027-01-01T12:00:10.000Z have expired" in points.stderr
@@ -196,7 +196,11 @@ async def test_points_that_lack_records_or_are_not_exact_are_marked(archive):
     await archive.commit(point=True)
     await archive.catalog.amend(ArchiveExpiry(2))
     lines = (await run("--points")).stdout.splitlines()
-    assert [line.partition("(")[2] for line in lines] == ["may lack records)", "not exact for compacted topics)", ""]
+    assert [line.partition("(")[2] for line in lines] == [
+        "may be missing records)",
+        "not exact for compacted topics)",
+        "",
+    ]
     points = map(json.loads, (await run("--points --json")).stdout.splitlines())
     assert [(point["whole"], point["exact"]) for point in points] == [(False, False), (True, False), (True, True)]
 
@@ -226,7 +230,7 @@ async def test_a_base_that_may_lack_the_tombstones_of_earlier_records_is_told(ar
     await archive.catalog.amend(ArchiveExpiry(2))
     code, offsets, told = await read_offsets()
     assert (code, offsets) == (3, [0, 1, 3])
-    assert "orders-0: offsets 1 to 3 come from a second copy" in told
+    assert "orders-0: offsets 1 to 3 are read from a later copy" in told
 
 
 async def test_topics_of_one_name_are_never_mixed(archive):
@@ -241,16 +245,16 @@ async def test_topics_of_one_name_are_never_mixed(archive):
 @pytest.mark.parametrize(
     ("flags", "code", "told"),
     [
-        ("--topic order", 1, "no topic order, or all of it has expired. Its topics: orders"),
+        ("--topic order", 1, "topic order, or all of the topic's records have expired. Topics in the archive: orders"),
         ("--topic orders --partition 2", 1, "has 2 partitions of orders"),
         ("--topic orders --from 1", 2, "add --partition"),
         ("--topic orders --from 1h --to 2h", 2, "isn't before --to"),
         ("--topic orders --from 2027-01-01T12:00", 2, "time zone"),
-        ("--topic orders --from snapshot:x", 2, "snapshots need Kafka"),
-        ("--from 1h", 2, "add --topic"),
-        ("--points --topic orders", 2, "only times"),
+        ("--topic orders --from snapshot:x", 2, "snapshots can't be used without Kafka"),
+        ("--from 1h", 2, "require --topic"),
+        ("--points --topic orders", 2, "Use times in --from and --to"),
         ("--vault http://127.0.0.1:1", 2, "either --root-key FILE or --vault URL"),
-        ("--vault-mount x", 2, "need --vault"),
+        ("--vault-mount x", 2, "can only be used with --vault"),
         ("--root-key nowhere.key", 1, "nowhere.key can't be read"),
     ],
 )
@@ -291,7 +295,7 @@ async def test_damage_fails_a_read_and_a_verification(archive):
     await fill(archive, archive.add_topic("orders"), 3)
     sound = await run(command="verify")
     assert (sound.exit_code, sound.stderr) == (0, "")
-    assert "is sound: decrypted and checked 3 commits with 6 records" in sound.stdout
+    assert "is intact: decrypted and checked 3 commits with 6 records" in sound.stdout
     archive.bucket.lose(pack := (await archive.catalog.read_commit(2)).chunks[0].pack.name)
     code, offsets, told = await read_offsets()
     assert (code, offsets, pack in told) == (1, [0, 1], True)
@@ -304,7 +308,7 @@ async def test_damage_fails_a_read_and_a_verification(archive):
 async def test_a_name_and_a_url_are_not_mistaken_for_each_other(archive):
     results = await run(url="main"), await run(command="verify", url="main"), await run(command="show", key="")
     assert [result.exit_code for result in results] == [2, 2, 2]
-    remedies = "is no URL", "--root-key is for a URL", "use: sluice archive read URL"
+    remedies = "isn't a bucket URL", "--root-key can only be used with a bucket URL", "run: sluice archive read URL"
     assert all(remedy in result.stderr for remedy, result in zip(remedies, results, strict=True))
 
 
@@ -314,7 +318,7 @@ async def test_an_added_object_stops_a_read_until_it_is_named_and_is_a_defect_fo
     code, offsets, error = await read_offsets()
     assert (code, offsets, "--allow-missing" in error) == (1, [], True)
     code, offsets, error = await read_offsets(f"--allow-missing {name}")
-    assert (code, offsets, "erased or expired records may come back" in error) == (3, [0, 1], True)
+    assert (code, offsets, "erased or expired records may reappear" in error) == (3, [0, 1], True)
     assert (await read_offsets("--allow-missing amendments/"))[0] == 2
     verified = await run(command="verify")
     assert (verified.exit_code, name in verified.stdout, "has 1 defect" in verified.stdout) == (1, True, True)

@@ -104,7 +104,7 @@ async def test_the_key_is_hidden_at_once_with_tombstones_and_late_records_and_un
     assert [await read_values(world, topic) for topic in (world.earlier, world.live)] == [[b"bob"], [b"bob"]]
     promised = datetime.fromisoformat(world.status(key)["archives"][0]["unreadableFrom"])
     assert promised < world.now + timedelta(days=2)
-    assert f"From {promised:%FT%TZ} on, not even its root key" in list_certificates(world)[-1]["message"]
+    assert f"From {promised:%FT%TZ} onward, not even its root key" in list_certificates(world)[-1]["message"]
     world.writer.append(world.live, 0, [(KEY, b"late"), (KEY, None), (KEY, None), (KEY, b"a new consent")])
     world.chunks += (await commit(world)).chunks
     assert await read_values(world, world.live) == [b"bob", b"a new consent"]
@@ -117,7 +117,7 @@ async def test_the_key_is_hidden_at_once_with_tombstones_and_late_records_and_un
     assert await list_open(world) == [False] * 3
     assert await read_values(world, world.live) == [b"bob", b"a new consent"]
     assert (await follow(world, key))["destroyed"]
-    assert "has destroyed the keys" in list_certificates(world)[-1]["message"]
+    assert "has destroyed the encryption keys" in list_certificates(world)[-1]["message"]
     assert world.condition(ARCHIVE, "ErasuresComplete") == ("True", "Applied")
     assert not list_rewrite_jobs(world)
     await assert_sound(world)
@@ -213,7 +213,7 @@ async def test_it_waits_for_an_unreachable_archive_and_lists_one_that_follows_an
     assert "result" not in world.status(key)
     world.bucket().unreachable = False
     await world.writer.catalog.amend(NewTimeline(2, "another"))
-    assert "doesn't follow this Kafka yet" in (await world.try_reconcile(key)).message
+    assert "hasn't started to archive this Kafka cluster yet" in (await world.try_reconcile(key)).message
     world.merge(
         ARCHIVE,
         {
@@ -235,7 +235,7 @@ async def test_it_has_no_result_while_a_worker_runs_that_may_have_read_the_key()
     pod = {"namespace": "ns", "name": "worker", "labels": {"batch.kubernetes.io/job-name": "replay"}}
     world.kubernetes.put({"kind": "Pod", "metadata": pod, "status": {"phase": "Running"}})
     key = put_erasure(world)
-    assert "waits for the end of pod ns/worker" in (await world.try_reconcile(key)).message
+    assert "is waiting for pod ns/worker to stop" in (await world.try_reconcile(key)).message
     assert not world.kubernetes.peek("Secret", "ns", "grant").get("data")
     world.kubernetes.merge("Pod", "ns", "worker", {"status": {"phase": "Failed"}})
     await run_to_end(world, key)
@@ -307,7 +307,7 @@ async def test_each_certificate_excepts_a_pack_whose_record_no_commit_has():
     assert (await follow(world, key))["destroyed"]
     assert await list_open(world) == [False, True]
     first, last = (one["message"] for one in list_certificates(world))
-    assert all("a pack that an interrupted writer never committed" in message for message in (first, last))
+    assert all("the archive writer uploaded but never committed" in message for message in (first, last))
     await pass_days(world, 14)
     assert await list_open(world) == [False, False]
 
@@ -396,7 +396,7 @@ async def test_an_erasure_that_is_deleted_before_the_bucket_took_its_amendment_c
     world.delete(key)
     await world.settle(key)
     assert await read_values(world, world.earlier) == [b"bob", b"ann"]
-    assert list_certificates(world)[-1]["message"].endswith("isn't known to hide the key: erase it again")
+    assert list_certificates(world)[-1]["message"].endswith("hides the key. Erase the key again")
 
 
 async def test_a_bucket_from_a_copy_that_lacks_the_erasure_is_not_certified():
@@ -406,7 +406,7 @@ async def test_a_bucket_from_a_copy_that_lacks_the_erasure_is_not_certified():
     world.now += timedelta(hours=1)
     await follow(world, key)
     assert world.condition(key, "Stalled") == ("True", "Expiring")
-    assert "isn't known to hide the key" in list_certificates(world)[-1]["message"]
+    assert "can't confirm that Archive main hides the key" in list_certificates(world)[-1]["message"]
 
 
 async def test_a_key_that_is_erased_again_after_the_bucket_lost_its_amendment_waits_for_a_job_of_its_own():
@@ -481,7 +481,7 @@ async def test_the_key_of_a_past_day_is_replaced_at_once_and_the_status_says_how
     assert await read_values(world, world.orders) == [b"yesterday", b"today"]
     until = datetime.fromisoformat(world.chunks[0].key.day) + timedelta(days=14)
     assert world.condition(ARCHIVE, "KeysReplaced") == ("True", "Applied")
-    assert f"their locks have ended: until {until:%FT%TZ}" in world.message(ARCHIVE, "KeysReplaced")
+    assert f"their locks have ended. That is at {until:%FT%TZ}" in world.message(ARCHIVE, "KeysReplaced")
     (entry,) = (one for one in world.read_facts() if one["fact"] == "ArchiveKeysReplaced")
     assert (entry["by"], entry["message"]) == ("ann", world.message(ARCHIVE, "KeysReplaced"))
     world.writer.starts[world.orders, 0] = 2
@@ -517,7 +517,7 @@ async def test_keys_of_a_second_leak_are_taken_from_the_writer_while_the_first_w
     await go_on(world, minutes=1)
     ask_for_keys(world, "topic ordres")
     await go_on(world, minutes=1)
-    assert "correct the name" in world.message(ARCHIVE, "KeysReplaced")
+    assert "Correct the name" in world.message(ARCHIVE, "KeysReplaced")
     ask_for_keys(world, "index")
     for _ in range(3):
         await go_on(world, minutes=1)
@@ -558,7 +558,7 @@ async def test_a_hold_keeps_the_former_pack_of_an_erased_record_beyond_keep():
 
 async def test_the_index_key_is_replaced_and_a_wrong_request_gets_its_remedy():
     world = await archive_two_days()
-    for text, remedy in (("topic ordres", "correct the name"), ("replay ns/x", "set topic NAME"), ("all", "or index")):
+    for text, remedy in (("topic ordres", "Correct the name"), ("replay ns/x", "Use topic NAME"), ("all", "or index")):
         ask_for_keys(world, text)
         await go_on(world, minutes=1)
         assert remedy in world.message(ARCHIVE, "KeysReplaced")
@@ -566,12 +566,12 @@ async def test_the_index_key_is_replaced_and_a_wrong_request_gets_its_remedy():
     await go_on(world, minutes=1)
     await go_on(world, minutes=1)
     assert list(await world.writer.repository.keyrings.index_keys()) == [1, 2]
-    assert "The old one opens no records" in world.message(ARCHIVE, "KeysReplaced")
+    assert "The old index key can't decrypt records" in world.message(ARCHIVE, "KeysReplaced")
 
 
 def test_days_of_a_request_may_come_in_any_order():
     assert parse_key_request(" topic a 2027-02-01  2027-01-31#why") == KeyRequest("a", "", "2027-01-31", "2027-02-01")
-    with pytest.raises(ValueError, match="write 2027-01-31"):
+    with pytest.raises(ValueError, match="Write dates like 2027-01-31"):
         parse_key_request("topic a 31.1.2027")
 
 

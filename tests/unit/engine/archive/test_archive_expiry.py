@@ -94,7 +94,7 @@ async def test_the_newest_restore_point_never_expires_and_stays_locked():
         assert await world.writer.store.locked_until(point.chunks[0].pack.name) > world.bucket().clock()
     assert (await (await open_archive(world)).catalog.find_point()).number == point.number
     assert await read_values(world, orders) == [b"old"]
-    assert "the newest restore point is older than keep" in world.message(ARCHIVE, ON_TIME)
+    assert "the newest restore point is older than spec.keep" in world.message(ARCHIVE, ON_TIME)
 
 
 @pytest.mark.parametrize("by", ["object", "acl"])
@@ -109,13 +109,13 @@ async def test_a_hold_keeps_and_locks_all_incarnations_of_its_topic_and_no_other
     assert [await can_open(world, chunk) for chunk in chunks] == [True, True, False]
     for name in (chunks[0].pack.name, list_objects(world, "commits")[0], list_objects(world, "amendments")[0]):
         assert await world.writer.store.locked_until(name) > world.bucket().clock(), name
-    assert "older records of topic orders stay" in world.message(ARCHIVE, ON_TIME)
+    assert "older records of topic orders haven't expired" in world.message(ARCHIVE, ON_TIME)
     await assert_sound(world)
     world.delete(hold)
     world.remove_acls(acls if by == "acl" else [])
     await pass_days(world, 1)
     assert await read_values(world, orders) == []
-    assert "locks keep expired objects" in world.message(ARCHIVE, ON_TIME)
+    assert "locks prevent the deletion of expired objects" in world.message(ARCHIVE, ON_TIME)
     await pass_days(world, 7)
     assert not list_objects(world, "packs")
 
@@ -147,7 +147,7 @@ async def test_a_running_replay_keeps_its_topic_and_a_running_restore_everything
     world.context.index.put({"kind": "ReplayJob", "metadata": meta, "spec": spec, "status": status})
     await pass_days(world, 1)
     assert [await read_values(world, topic) for topic in (orders, clicks)] == [[b"old"], []]
-    assert "ReplayJob ns/history reads them" in world.message(ARCHIVE, ON_TIME)
+    assert "ReplayJob ns/history is reading them" in world.message(ARCHIVE, ON_TIME)
 
 
 async def test_a_clock_that_jumps_expires_nothing_even_if_the_writer_shares_it():
@@ -156,7 +156,7 @@ async def test_a_clock_that_jumps_expires_nothing_even_if_the_writer_shares_it()
     await go_on(world, days=365)
     await go_on(world, hours=23)
     assert await read_values(world, orders) == [b"old"]
-    assert "correct the clock" in world.message(ARCHIVE, ON_TIME)
+    assert "Correct the clock" in world.message(ARCHIVE, ON_TIME)
     assert world.find_events("ExpiryDelayed")
 
 
@@ -167,7 +167,7 @@ async def test_nothing_expires_while_the_writer_is_silent_or_the_archive_follows
     for _ in range(4):
         world.now += timedelta(days=1)
         await world.settle(ARCHIVE)
-    assert "the writer takes no restore points" in world.message(ARCHIVE, ON_TIME)
+    assert "writer isn't creating restore points" in world.message(ARCHIVE, ON_TIME)
     await world.writer.catalog.amend(NewTimeline(2, "another"))
     for _ in range(4):
         world.now += timedelta(days=1)

@@ -48,7 +48,9 @@ async def test_a_long_transaction_is_shown_and_only_one_that_outlasts_kafkas_lim
     assert world.status(archive)["heldBack"] == {"count": 1, "partitions": ["sink-0"], "since": format_time(since)}
     await hold_back(world, archive, since, 17)
     assert (world.condition(archive), world.message(archive, "Stuck")) == (("False", "PartitionsStuck"), WAITS)
-    assert f"sink-0, and all groups' offsets, only as of {format_time(since)}: {WAITS}" in world.message(archive)
+    assert f"sink-0 and the committed offsets of all groups only up to {format_time(since)}: {WAITS}" in world.message(
+        archive
+    )
     await go_on(world, world.put_archive(lateAfter="1h"))
     assert (world.condition(archive)[0], world.condition(archive, "Stuck")[0]) == ("True", "False")
     await commit(world)
@@ -63,7 +65,7 @@ async def test_a_topic_that_points_still_lack_is_told(world, archive, stuck, rea
     await commit(world, names=names, positions={place: ArchivePosition(1, 0)}, stuck={place: "why"} if stuck else {})
     await go_on(world, archive)
     assert (world.condition(archive)[0], world.condition(archive, "AllTopicsArchived")) == ("True", ("False", reason))
-    assert world.message(archive, "AllTopicsArchived").startswith("restore points lack topic orders")
+    assert world.message(archive, "AllTopicsArchived").startswith("restore points don't include topic orders")
 
 
 async def test_a_commit_in_the_future_is_not_ready_and_the_writer_is_told_to_leave_it_behind(world, archive):
@@ -71,7 +73,7 @@ async def test_a_commit_in_the_future_is_not_ready_and_the_writer_is_told_to_lea
     await go_on(world, archive)
     assert world.condition(archive) == ("False", "ClockSkew")
     assert world.message(archive).startswith(
-        "the archive is dated 3 days ahead of the operator's clock. Correct the clock"
+        "the archive's latest timestamps are 3 days ahead of the operator's clock. Correct the clock"
     )
     assert read_topics(world).future_ms == future.time_ms
     await commit(world)

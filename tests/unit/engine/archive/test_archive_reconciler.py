@@ -67,9 +67,9 @@ async def test_nothing_is_written_until_a_copy_of_the_root_key_is_confirmed(worl
     [
         ("unreachable", "BucketUnreachable", "Check the endpoint"),
         ("missing", "BucketRefused", "Create it"),
-        ("full", "BucketRefused", "Raise its quota"),
-        ("refuses_credentials", "BucketRefused", "refuses the credentials"),
-        ("ignores_conditions", "BucketRefused", "use one with conditional writes"),
+        ("full", "BucketRefused", "Increase its quota"),
+        ("refuses_credentials", "BucketRefused", "rejects the credentials"),
+        ("ignores_conditions", "BucketRefused", "use one that supports conditional writes"),
     ],
 )
 async def test_an_unfit_bucket_gets_no_archive_until_it_is_repaired(world, fault, reason, remedy):
@@ -165,14 +165,14 @@ async def test_the_operators_cloud_identity_is_only_for_listed_namespaces(world)
 async def test_a_token_of_the_operators_identity_is_only_for_the_clouds_own_servers(world, url, endpoint, is_refused):
     world.context.settings = replace(world.context.settings, cloud_identity_namespaces=("kafka",))
     archives, key = world.context.archives, world.put_archive(storage={"url": url, "endpoint": endpoint})
-    with pytest.raises(BucketRefusedError, match="would get a token") if is_refused else nullcontext():
+    with pytest.raises(BucketRefusedError, match="won't send it a token") if is_refused else nullcontext():
         assert (await archives.read_bucket(archives.find(key.namespace, key.name))).ambient_identity
 
 
 async def test_an_archive_outside_its_clusters_namespace_gets_nothing(world):
     key = world.put("Archive", "mine", world.get(world.put_archive())["spec"], namespace="ns")
     reason, message = await fail(world, key)
-    assert (reason, message[-18:]) == ("InvalidSpec", "create it in kafka")
+    assert (reason, message[-28:]) == ("InvalidSpec", "Create it in namespace kafka")
     assert (world.bucket().requests, world.acls) == ([], set())
 
 
@@ -258,7 +258,7 @@ async def test_a_failure_of_the_writer_is_an_event_while_the_restore_point_is_st
     await go_on(world, archive)
     assert world.condition(archive) == ("True", "Ready")
     assert world.find_events("WorkerFailed") == [
-        "the writer failed, and Sluice starts it again: it refuses the credentials"
+        "the archive writer failed, and Sluice is restarting it: it refuses the credentials"
     ]
 
 
@@ -304,7 +304,7 @@ async def test_an_emptied_bucket_is_noticed_and_gets_no_new_archive(world, archi
     await fail(world, archive)
     reason, message = await fail(world, archive)
     assert reason == "ForeignBucket"
-    assert f"has no archive, but it had archive {world.status(archive)['archiveId']}" in message
+    assert f"contains no archive, but it previously contained archive {world.status(archive)['archiveId']}" in message
     assert (world.bucket().objects, find_jobs(world), list_writers(world)) == ({}, [], set())
 
 
@@ -318,7 +318,7 @@ async def test_a_chain_that_was_cut_off_is_noticed_by_the_next_operator(world, a
     world.restart()
     reason, message = await fail(world, archive)
     assert reason == "ArchiveDamaged"
-    assert f"which is {'replaced' if written_again else 'gone'}" in message
+    assert f"has been {'replaced' if written_again else 'deleted'}" in message
     assert find_jobs(world) == []
 
 
@@ -342,7 +342,7 @@ async def test_confirming_a_second_key_rotates_and_rewrites_only_keyrings(world,
     assert await (await open_bucket(world, new)).keyrings.get(keys) == keys
     assert {name for name in world.bucket().objects if not name.startswith(("keys/", "checks/"))} == others
     assert world.find_events("RootKeyRotated") == [
-        f"all keyrings are under the root key {new.name}. The former keyrings are deleted"
+        f"all keyrings are now encrypted with the root key {new.name}. The old keyrings are deleted"
     ]
 
 

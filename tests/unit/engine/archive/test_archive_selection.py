@@ -41,7 +41,7 @@ async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(wor
     assert world.condition(key, "AllTopicsArchived") == ("False", "TopicsLeftOut")
     message = world.message(key, "AllTopicsArchived")
     assert "american: its Topic's spec.residency doesn't allow eu" in message
-    assert "odrers: Kafka has no such topic" in message
+    assert "odrers: the topic doesn't exist in Kafka" in message
 
 
 async def test_a_prefix_and_a_selector_that_match_nothing_are_named(world):
@@ -50,13 +50,16 @@ async def test_a_prefix_and_a_selector_that_match_nothing_are_named(world):
     await world.settle(key := world.put_archive(topics=topics))
     await commit(world)
     await go_on(world, key)
-    assert world.message(key) == "Sluice archives 0 topics, besides 2 of its own"
+    assert world.message(key) == "Sluice is archiving 0 topics, plus 2 of its own"
     assert world.condition(key, "AllTopicsArchived") == ("False", "TopicsLeftOut")
     message = world.message(key, "AllTopicsArchived")
-    assert message.startswith("the archive gets no topics but Sluice's own; no topic that can be archived begins with")
-    assert ('"__consumer", "shop."' in message, "spec.topics.selector matches no Topic" in message) == (True, True)
+    assert message.startswith("only Sluice's own topics are being archived; no topic that can be archived starts with")
+    assert ('"__consumer", "shop."' in message, "spec.topics.selector doesn't match any Topic" in message) == (
+        True,
+        True,
+    )
     await go_on(world, world.put_archive(topics={"prefixes": ["shop."], **BY_LABEL}))
-    assert world.message(key, "AllTopicsArchived").startswith('no topic that can be archived begins with "shop."')
+    assert world.message(key, "AllTopicsArchived").startswith('no topic that can be archived starts with "shop."')
     world.kafka.create_topic("shop.a", 1)
     await go_on(world, key)
     assert world.condition(key, "AllTopicsArchived") == ("True", "Applied")
@@ -65,7 +68,7 @@ async def test_a_prefix_and_a_selector_that_match_nothing_are_named(world):
 async def test_all_topics_of_an_empty_kafka_are_not_reported_as_a_backup(world):
     world.kafka.delete_topic("orders")
     await world.settle(key := world.put_archive())
-    assert "no topics but Sluice's own: create a topic" in world.message(key, "AllTopicsArchived")
+    assert "own topics are being archived: create a topic" in world.message(key, "AllTopicsArchived")
 
 
 async def test_a_users_topic_with_two_underscores_is_taken_up_after_an_upgrade(world, monkeypatch):
@@ -116,7 +119,7 @@ async def test_a_topic_too_many_is_named_stops_no_other_and_is_taken_up_when_the
     for _ in range(2):
         await go_on(world, archive)
         assert (list_archived(world), world.condition(archive)[0]) == ({"orders"}, "True")
-        assert "a-new-one: the writer's Secret has no room" in world.message(archive, "AllTopicsArchived")
+        assert "a-new-one: the archive writer's Secret has no room" in world.message(archive, "AllTopicsArchived")
     world.kafka.delete_topic("orders")
     await go_on(world, archive)
     assert list_archived(world) == {"a-new-one"}
@@ -129,7 +132,7 @@ async def test_a_topic_in_its_deletion_window_keeps_its_residency(world):
     world.put("DeletedTopic", "orders", spec, namespace="kafka")
     await world.settle(key := world.put_archive())
     assert list_archived(world) == set()
-    assert "Set the bucket's regions" in world.message(key, "AllTopicsArchived")
+    assert "List them in the Archive's spec.regions" in world.message(key, "AllTopicsArchived")
 
 
 async def archive_by_label(world):
@@ -148,7 +151,7 @@ async def test_a_topic_stays_archived_without_its_topic_object_until_kafka_has_a
     world.restart()
     await go_on(world, key)
     assert list_archived(world) == {"orders", "payments"}
-    assert "It goes on with topic orders without a Topic" in world.message(key)
+    assert "It continues to archive topic orders without a Topic" in world.message(key)
     world.kafka.delete_topic("orders")
     world.kafka.create_topic("orders", 1)
     await go_on(world, key)
@@ -197,7 +200,7 @@ async def test_a_topic_that_its_residency_kept_out_stays_out_without_its_topic_o
     world.delete(topic)
     await go_on(world, key)
     assert list_archived(world) == set()
-    assert "orders: it was left out when its Topic was deleted" in world.message(key, "AllTopicsArchived")
+    assert "orders: it was excluded from the archive at the time" in world.message(key, "AllTopicsArchived")
     world.put("Topic", "orders", {})
     await go_on(world, key)
     assert list_archived(world) == {"orders"}

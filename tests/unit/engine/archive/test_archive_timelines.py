@@ -33,7 +33,7 @@ async def test_no_empty_archive_is_begun_while_a_cluster_is_to_be_restored_from_
     assert (await fail(world, key))[0] == "ArchiveNotFound"
     world.delete(other)
     set_restore(world, key, "Pending")
-    assert f"{BUCKET} has no archive" in (await fail(world, key))[1]
+    assert f"{BUCKET} doesn't contain an archive" in (await fail(world, key))[1]
     assert world.bucket().objects == {}
 
 
@@ -60,7 +60,7 @@ async def test_a_restored_cluster_begins_a_timeline_once_the_former_writer_is_si
     assert (await fail(world, archive))[0] == "Restoring"
     assert find_jobs(world) == []
     set_restore(world, archive, "Completed")
-    assert "former writer is silent" in (await fail(world, archive))[1]
+    assert "previous archive writer has been inactive" in (await fail(world, archive))[1]
     await go_on(world, archive, 60)
     assert (await open_bucket(world)).catalog.amendments.timelines[-1] == NewTimeline(2, "second", 1)
     assert world.facts[0] == "TimelineBegun"

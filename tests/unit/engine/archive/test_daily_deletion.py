@@ -116,7 +116,7 @@ async def test_objects_that_are_all_locked_are_not_tried_one_by_one_and_go_when_
     assert len(tried) == 2
     world.restart()
     await go_on(world, minutes=1)
-    assert "locks keep expired objects" in world.message(ARCHIVE, "ExpiredOnTime")
+    assert "locks prevent the deletion of expired objects" in world.message(ARCHIVE, "ExpiredOnTime")
     await pass_days(world, 7)
     assert list_objects(world, "packs") == []
 

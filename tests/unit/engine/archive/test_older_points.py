@@ -71,7 +71,7 @@ async def test_a_record_stays_until_the_last_point_that_has_it_expires_and_no_lo
         assert await can_open(world, chunk) or day > 6
     assert not await can_open(world, chunk)
     assert len(await read_values(world, orders)) <= 5 + 3 + 1
-    assert "stay while restore points within keep have them" in world.message(ARCHIVE, "ExpiredOnTime")
+    assert "restore points that haven't expired yet need them" in world.message(ARCHIVE, "ExpiredOnTime")
     await assert_sound(world)
 
 
@@ -196,7 +196,7 @@ async def test_with_a_consent_the_newest_point_is_whole_though_all_that_had_no_l
     for name in unlocked:
         bucket.lose(name)
     last = max(name for name in unlocked if name.startswith("commits/"))
-    with pytest.raises(DamagedArchiveError, match=f"name {last} in"):
+    with pytest.raises(DamagedArchiveError, match=f"add {last} to"):
         await (await open_archive(world)).catalog.topics()
     repository = await ArchiveRepository.open(bucket.open(), world.root_key, bucket.clock, damaged=[last])
     newest = await repository.catalog.find_point()

@@ -62,4 +62,4 @@ async def test_with_a_cloud_identity_for_pods_the_condition_says_what_it_could_n
     world.put_archive(storage={"url": BUCKET, "operatorSecretName": "bucket"})
     await go_on(world, archive)
     assert world.condition(archive, "Readable")[0] == "True"
-    assert "only a pod can test" in world.message(archive, "Readable")
+    assert "the operator can't test" in world.message(archive, "Readable")

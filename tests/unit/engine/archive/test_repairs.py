@@ -39,7 +39,7 @@ async def test_the_writer_copies_damaged_records_again_and_the_archive_is_sound_
     assert await verify(world) == ("False", "RecordsDamaged")
     message = world.message(ARCHIVE, "Verified")
     assert world.pack in message
-    assert "Kafka still has 2 offsets (1 to 2 of orders-0), which the writer copies again" in message
+    assert "Kafka still has 2 offsets (1 to 2 of orders-0), which the archive writer is copying again" in message
     assert read_topics(world).repairs == {PartitionId(world.orders, 0): (Repair(1, 3, world.number),)}
     assert "wholeSince" not in world.status(ARCHIVE)["olderPoints"]
 

@@ -59,7 +59,7 @@ async def test_a_job_from_before_a_rotation_writes_no_keyring_under_the_former_k
     confirm(world, NEW)
     await world.settle(ARCHIVE)
     assert world.status(ARCHIVE)["rootKey"] == NEW
-    with pytest.raises(ArchiveKeyError, match=f"root key is {NEW} now"):
+    with pytest.raises(ArchiveKeyError, match=f"root key has changed to {NEW}"):
         await play_jobs(world)  # as the pod of the former Job, which hasn't stopped yet
     assert await list_roots(world) == {NEW}
     assert list_rewrite_jobs(world)[0]["metadata"]["uid"] != job["metadata"]["uid"]

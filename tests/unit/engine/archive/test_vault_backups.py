@@ -100,7 +100,7 @@ async def test_a_destruction_is_told_once_waits_until_shortly_before_its_date_an
         await go_on(world, minutes=1)
     start = (world.now + timedelta(days=1)).replace(hour=22, minute=10)
     (event,) = world.find_events("RootKeyRotated")
-    assert f"from {start:%FT%TZ} on" in event
+    assert f"with this version at {start:%FT%TZ}" in event
     assert world.read_metric(METRIC, namespace=ARCHIVE.namespace, name=ARCHIVE.name) == world.now.timestamp()
     after = back_up(world)
     await go_on(world, hours=13)
@@ -174,7 +174,7 @@ async def test_each_version_is_told_also_if_the_operator_dies_after_any_write(ca
         (version,) = list_versions(world)
         assert not await can_open(world, chunk), writes
         assert list_audited(world) == [*range(2, version + 1)], writes
-        assert any(f"new version {version}" in event for event in world.find_events("RootKeyRotated")), writes
+        assert any(f"added version {version}" in event for event in world.find_events("RootKeyRotated")), writes
         assert world.status(ARCHIVE)["transitKey"]["version"] == version
         assert version == 2 or cause == "request"
         if not was_killed:

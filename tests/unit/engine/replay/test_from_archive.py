@@ -219,7 +219,9 @@ async def test_with_skip_gaps_and_expired_offsets_stay_in_the_range_so_that_work
 
 async def test_a_time_before_the_archives_beginning_is_refused_but_earliest_is_not(world, archive):
     await archive_source(world, archive, 6, start=20)
-    assert "the range begins before Archive main does" in await refuse(world, **read_from(start={"ago": "300d"}))
+    assert "the range starts before the first record that Archive main" in await refuse(
+        world, **read_from(start={"ago": "300d"})
+    )
     assert list_ranges(await plan(world, uid="2", **read_from())) == {(20, 100)}
 
 
@@ -228,14 +230,14 @@ async def test_offsets_that_kafka_deleted_behind_the_archives_end_are_a_gap(worl
     assert "50 to 59 in partition 0" in await refuse(world, **read_from())
     archive.delete_topic(topic_id)
     await archive.commit()
-    assert "no longer follows topic source" in await refuse(world, uid="2", **read_from(onExpired="Skip"))
+    assert "no longer archives topic source" in await refuse(world, uid="2", **read_from(onExpired="Skip"))
 
 
 async def test_tombstones_that_the_archive_may_have_missed_are_told(world, archive):
     topic_id = await archive_source(world, archive)
     archive.add_gap(Gap(PartitionId(topic_id, 0), 10, 20, GapCause.COMPACTED))
     await archive.commit()
-    assert any("deleted keys may come back" in text for text in (await plan(world, **read_from()))["warnings"])
+    assert any("deleted keys may reappear" in text for text in (await plan(world, **read_from()))["warnings"])
 
 
 @pytest.mark.parametrize("cause", ["a later base", "a writer that is behind", None])
@@ -248,7 +250,7 @@ async def test_tombstones_that_the_chosen_copies_or_kafka_may_lack_are_told(worl
     archive.positions = {place: at._replace(caught_up_ms=caught_up_ms) for place, at in archive.positions.items()}
     await archive.commit(compacted={topic_id: DAY_MS})
     warnings = (await plan(world, **read_from())).get("warnings", ())
-    assert any("deleted keys may come back" in text for text in warnings) == bool(cause)
+    assert any("deleted keys may reappear" in text for text in warnings) == bool(cause)
 
 
 async def test_a_deleted_topic_is_replayed_without_its_name_in_kafka(world, archive):
@@ -323,7 +325,7 @@ async def test_a_time_before_the_archives_beginning_is_refused_also_if_no_record
     archive.add_topic("gone", 3, start=20)
     await archive.commit()
     message = await refuse(world, clusterRef=OWN, **read_from("gone", {"ago": "300d"}))
-    assert "the range begins before Archive main does" in message
+    assert "the range starts before the first record that Archive main" in message
 
 
 async def test_without_the_live_topic_the_newest_is_read_and_the_plan_says_so(world, archive):
@@ -337,7 +339,7 @@ async def test_without_the_live_topic_the_newest_is_read_and_the_plan_says_so(wo
 async def test_an_earlier_topic_may_fill_its_successor_but_not_itself(world, archive):
     former, live = await archive_deleted(archive, "source"), await archive_source(world, archive)
     into = {"clusterRef": OWN, "target": {"topic": "source"}, "ordering": "AcceptReordering"}
-    assert "onto itself" in await refuse(world, **into, **read_from(archive={**ARCHIVE, "topicId": live}))
+    assert "to itself" in await refuse(world, **into, **read_from(archive={**ARCHIVE, "topicId": live}))
     await plan(world, uid="2", **into, **read_from(archive={**ARCHIVE, "topicId": former}))
 
 
@@ -345,7 +347,7 @@ async def test_an_earlier_topic_may_fill_its_successor_but_not_itself(world, arc
     ("source", "reason", "words"),
     [
         (read_from(archive={"name": "other"}), Reason.ARCHIVE_NOT_FOUND, "doesn't exist"),
-        (read_from("target2"), Reason.TOPIC_NOT_FOUND, "has nothing of topic target2"),
+        (read_from("target2"), Reason.TOPIC_NOT_FOUND, "doesn't contain topic target2"),
         (read_from(archive={**ARCHIVE, "topicId": "x"}), Reason.TOPIC_NOT_FOUND, "with the id x, only with id"),
         (read_from("gone"), Reason.CLUSTER_REFUSES_NAMESPACE, "only ReplayJobs in namespace kafka may read it"),
     ],

@@ -128,9 +128,7 @@ async def test_the_result_names_a_compacted_topic_whose_exact_copy_has_expired_m
     restore = await advance(world)
 
     assert (restore["phase"], read_pairs(world)) == ("Completed", [B1] if expires else [A1, B1])
-    assert ["lost its exact copy of the compacted topic state" in one for one in restore["warnings"]] == [
-        True
-    ] * expires
+    assert ["exact copy of the compacted topic state expired" in one for one in restore["warnings"]] == [True] * expires
 
 
 @story
@@ -164,7 +162,7 @@ async def test_a_broker_that_doesnt_answer_once_lets_no_restore_begin_that_canno
         restore = await advance(world, 1, workers=False)
 
     assert (restore["phase"], world.topic_names) == ("Pending", set())
-    assert "doesn't answer, so Sluice can't check that the restore fits" in restore["message"]
+    assert "isn't responding, so Sluice can't check whether the restore fits" in restore["message"]
 
 
 @story

@@ -75,8 +75,8 @@ async def test_holes_need_a_consent_that_names_them_before_anything_is_written(w
     allow(world, entry)
     restore = await advance(world)
     assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 2"], []])
-    assert "with 1 record, but without 14 offsets that the archive lacks" in restore["message"]
-    assert "the archive lacks the offsets 5 to 16 of orders-0, 0 to 1 of orders-1" in restore["warnings"][0]
+    assert "with 1 record, but without 14 offsets that the archive was missing" in restore["message"]
+    assert "the archive is missing the offsets 5 to 16 of orders-0, 0 to 1 of orders-1" in restore["warnings"][0]
     assert read_unconsumed(world.kafka, "mail") == {("orders", 0): [], ("orders", 1): [b"c 2"]}
 
 
@@ -134,7 +134,7 @@ async def test_records_that_expire_during_the_restore_need_a_consent_before_its_
     await advance(world, 1, workers=False)
     restore = await advance(world, 4)
     assert (restore["phase"], world.condition(CLUSTER, "Stalled")) == ("Running", BLOCKED)
-    assert "14 offsets of orders-0, orders-1 expired in the archive during the restore" in restore["message"]
+    assert "14 offsets of orders-0, orders-1 expired from the archive during the restore" in restore["message"]
     allow(world, *restore["missing"])
     restore = await advance(world)
     assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 2"], []])
@@ -162,7 +162,7 @@ async def test_a_restore_that_release_0_3_began_goes_on_as_it_was_accepted(world
     await advance(world, 1, workers=False)
     restore = await advance(world)
     assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 2"], []])
-    assert restore["warnings"] == ["14 offsets expired in the archive during the restore"]
+    assert restore["warnings"] == ["14 offsets expired from the archive during the restore"]
 
 
 @story
@@ -205,7 +205,7 @@ async def test_the_result_tells_what_a_hole_means_for_a_compacted_topic(world):
     await expire(world, await archive_more(world, b"c 2"))
     await lose_everything(world)
     restore = await advance(world, 2)
-    assert "no exact copy of the compacted topic state as of this point" in restore["warnings"][1]
+    assert "no exact copy of the compacted topic state as of this restore point" in restore["warnings"][1]
     allow(world, *restore["missing"])
     assert "the compacted topic state lacks records, so keys may be" in (await advance(world))["warnings"][-1]
 
@@ -238,10 +238,10 @@ async def test_a_lost_pack_needs_a_consent_that_names_it_and_the_result_tells_wh
     allow(world, f"{name.rpartition('/')[0]}/" if by_folder else name)
     restore = await advance(world)
     assert (restore["phase"], list_values(world)[1]) == ("Completed", [b"c 0", b"c 1", b"c 3"])
-    assert "with 10 records, but without 1 offset that the archive lacks" in restore["message"]
+    assert "with 10 records, but without 1 offset that the archive was missing" in restore["message"]
     assert restore["warnings"] == [
-        f"the restore has left out 1 offset of orders-1 that needed the damaged object {name}. The gaps begin at the"
-        " former offsets 2 of orders-1"
+        f"the restore skipped 1 offset of orders-1 from the damaged object {name}. The gaps start at"
+        " the original offsets 2 of orders-1"
     ]
     assert world.read_facts()[-1]["warnings"] == restore["warnings"]
 
@@ -252,7 +252,7 @@ async def test_the_plan_warns_of_damage_that_a_verification_has_found(world):
     await catalog.record_damage([DamagedCopy(chunk.place, chunk.first, chunk.end, False, number, number)])
     await lose_everything(world)
     (warning,) = (await advance(world, 2, workers=False))["warnings"]
-    assert warning.startswith("a verification has found damaged objects with records of orders-1")
+    assert warning.startswith("a verification found damaged objects that contain records of orders-1")
 
 
 @story
@@ -268,7 +268,7 @@ async def test_the_newest_point_is_restored_without_the_oldest_commits_once_a_co
     await lose_everything(world)
     restore = await advance(world, 2)
     assert (restore["phase"], world.topic_names) == ("Pending", set())
-    assert f"name {lost[-1]} in spec.restoreFrom.allowMissing" in restore["message"]
+    assert f"add {lost[-1]} to spec.restoreFrom.allowMissing" in restore["message"]
     allow(world, lost[-1])
     restore = await advance(world)
     assert (restore["phase"], list_values(world)) == ("Completed", [[], [b"c 3"], []])

@@ -230,7 +230,7 @@ async def test_a_completed_replay_counts_for_a_point_from_before_an_earlier_rest
     assert "ReplayJob ns/copy may have copied" in "".join(world.status(key)["plan"]["warnings"])
 
 
-@pytest.mark.parametrize(("completes", "why"), [(True, "after the restore point"), (False, "was under way")])
+@pytest.mark.parametrize(("completes", "why"), [(True, "after the restore point"), (False, "was in progress")])
 @story
 async def test_a_replay_between_two_restores_of_one_point_ends_with_the_reason(world, completes, why):
     world.kafka.create_topic("copy", 3)
@@ -282,7 +282,7 @@ async def test_an_unfinished_replay_ends_with_the_reason(world):
     assert not [name for name in world.kafka.groups if name.startswith("sluice-replay-")]
     await reconcile_often(world, world.put("ReplayJob", "copy", REPLAY))
     assert (world.status(key)["phase"], world.find_keys("Job")) == ("Failed", [])
-    assert "was under way when its cluster was lost" in world.message(key)
+    assert "was in progress when its cluster was lost" in world.message(key)
 
 
 @story
@@ -317,7 +317,7 @@ async def test_a_revoked_password_stays_revoked_when_an_older_backup_comes_back(
     await reconcile_often(world, key)
     await archive_kafka(world)
     await lose_everything(world)
-    assert "user shop was revoked, and without spec.keys" in (await advance(world))["message"]
+    assert "user shop were revoked, but without spec.keys" in (await advance(world))["message"]
     world.merge(CLUSTER, {"spec": {"keys": {}}})
     assert (await advance(world))["phase"] == "Completed"
     user["metadata"]["uid"] = "from-the-backup"

@@ -51,8 +51,8 @@ async def test_a_lost_cluster_comes_back_and_the_bucket_is_only_read(world):
     check_restored(world, lost)
     assert world.offsets["mail"] == {("orders", 0): 5, ("orders", 1): 0}
     assert (result["pointTime"], result["records"], result["kafkaId"]) == (point, 9, "after-cluster")
-    assert "Offsets have changed" in result["message"]
-    assert "transaction over several partitions" in result["message"]
+    assert "The records have new offsets" in result["message"]
+    assert "transaction that spanned several partitions" in result["message"]
     assert not list_warnings(world)
     assert world.facts == ["Planned", "Started", "Completed"]
     assert world.bucket().objects == objects
@@ -144,7 +144,7 @@ async def test_a_half_restored_kafka_whose_cluster_lacks_restore_from_is_neither
     for _ in range(2):
         await world.settle(CLUSTER)
         assert world.condition(CLUSTER) == ("False", "RestoreBlocked")
-        assert "is only half restored" in world.message(CLUSTER)
+        assert "is only partly restored" in world.message(CLUSTER)
         assert [(await world.try_reconcile(key)).reason for key in (archive, topic)] == ["Restoring"] * 2
         await restart_operator(world)
     assert len(world.kafka.journal) == changes
@@ -213,7 +213,7 @@ async def test_the_archived_kafka_itself_is_refused_and_its_objects_go_on(world,
         await world.settle(topic)
     assert (await advance(world))["phase"] == "Refused"
     assert world.condition(CLUSTER) == ("True", "Ready")
-    assert "spec.restoreFrom is refused, and has no effect" in world.message(CLUSTER)
+    assert "spec.restoreFrom is refused and has no effect" in world.message(CLUSTER)
     await world.settle(topic)
     assert world.topic_names == {"orders", "other"}
     world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
@@ -242,7 +242,7 @@ async def test_a_target_with_records_blocks_it_until_that_topic_is_deleted(world
     assert world.topic_names == {"orders"}
     world.kafka.delete_topic("orders")
     world.kafka.create_topic("orders", 4)
-    assert "another number of partitions" in (await advance(world, 1))["message"]
+    assert "a different number of partitions" in (await advance(world, 1))["message"]
     world.kafka.delete_topic("orders")
     world.kafka.create_topic("orders", 3, {"message.timestamp.type": "LogAppendTime"})
     await advance(world)
@@ -260,8 +260,8 @@ async def test_another_writer_is_noticed_and_the_restore_can_begin_again(world, 
     if transaction:
         world.kafka.commit(transaction)
     message = (await advance(world))["message"]
-    assert f"somebody else has written to orders-{partition}" in message
-    assert "delete the restored topics and then topic sluice-restore" in message
+    assert f"another producer has written to orders-{partition}" in message
+    assert "delete the restored topics and then the topic sluice-restore" in message
     for name in ("orders", "sluice-restore"):
         world.kafka.delete_topic(name)
     await advance(world)
@@ -299,7 +299,7 @@ async def test_the_result_names_a_topic_that_kafka_had_and_the_point_lacks(world
     await archive_kafka(world, without=["payments"])
     await lose_everything(world)
     assert (await advance(world))["phase"] == "Completed"
-    assert "the point lacks 1 topic that Kafka had: payments." in list_warnings(world)
+    assert "doesn't include 1 topic that existed in Kafka: payments." in list_warnings(world)
 
 
 @story
@@ -308,10 +308,10 @@ async def test_a_refused_setting_is_told_and_a_kafka_that_would_delete_is_refuse
     await archive_kafka(world)
     await lose_everything(world)
     world.kafka.protected_settings = {"retention.bytes"}
-    assert "this Kafka refuses retention.bytes=-1" in (await advance(world))["message"]
+    assert "rejects the topic setting retention.bytes=-1" in (await advance(world))["message"]
     assert not world.topic_names
     world.kafka.protected_settings = {"segment.ms"}
-    assert (await advance(world))["warnings"] == ["this Kafka refuses segment.ms '60000' of topic orders"]
+    assert (await advance(world))["warnings"] == ["this Kafka cluster rejects segment.ms '60000' for topic orders"]
     assert world.kafka.topics["orders"].config == {"retention.ms": "864000000", "min.insync.replicas": "2"}
 
 
@@ -333,11 +333,11 @@ async def test_an_older_point_needs_a_consent_that_names_the_newest(world):
     world.merge(CLUSTER, {"spec": {"restoreFrom": {"allowOlderThan": newest}}})
     assert (await advance(world))["pointTime"] == older
     assert (read_records(world.kafka), read_unconsumed(world.kafka, "billing")) == (expected, unconsumed)
-    assert "the archive has 1 offset of topic orders after the point" in list_warnings(world)
+    assert "the archive contains 1 offset of topic orders after the restore point" in list_warnings(world)
     former = next(id_ for id_, name in (await open_catalog(world)).head.names.items() if name == "orders")
-    assert f"from {older} on, replay them" in list_warnings(world)
+    assert f"from {older} onward, replay them" in list_warnings(world)
     assert f"source.archive.topicId: {former} for orders" in list_warnings(world)
-    assert "topic later from after the point" in list_warnings(world)
+    assert "doesn't restore topic later" in list_warnings(world)
 
 
 @story
@@ -375,7 +375,7 @@ async def test_a_rehearsal_keeps_its_plan_while_the_archive_goes_on(world):
     world.network.add("a:1", new)
     world.kafka = new
     assert (await advance(world, 1))["planHash"] == before["planHash"]
-    assert "this is a rehearsal" in list_warnings(world)
+    assert "this restore is a rehearsal" in list_warnings(world)
 
 
 @story
@@ -495,8 +495,8 @@ async def test_the_status_tells_what_workers_wait_for_in_vain_until_they_advance
     await lose_everything(world)
     await advance(world, 2, workers=False)
     end_pod(world, *world.kubernetes.peek_all("Job"), 14, {"code": "GAVE_UP", "error": "the store doesn't answer"})
-    assert (await advance(world, 5, workers=False))["message"].endswith("keep trying: the store doesn't answer")
-    assert "keep trying" not in (await advance(world))["message"]
+    assert (await advance(world, 5, workers=False))["message"].endswith("are retrying: the store doesn't answer")
+    assert "are retrying" not in (await advance(world))["message"]
 
 
 @story
@@ -507,7 +507,7 @@ async def test_a_restore_without_its_bucket_can_be_abandoned_and_never_begins_ag
     buckets = dict(world.buckets)
     world.buckets.clear()
     await restart_operator(world)
-    assert "remove spec.restoreFrom to keep what it has restored" in (await advance(world, 1, workers=False))["message"]
+    assert "remove spec.restoreFrom to keep the records" in (await advance(world, 1, workers=False))["message"]
     world.put("MessagingCluster", CLUSTER.name, EXTERNAL, namespace=CLUSTER.namespace)
     topic = world.put("Topic", "other", {})
     assert (await world.try_reconcile(topic)).reason is Reason.RESTORING
@@ -548,7 +548,7 @@ async def test_lost_positions_stop_it(world):
     await lose_everything(world)
     await advance(world, 2)
     world.kafka.delete_group(next(name for name in world.kafka.groups if name.startswith("sluice-restore-")))
-    assert "Going on could restore records twice" in (await advance(world))["message"]
+    assert "it could restore records twice" in (await advance(world))["message"]
     assert sum(map(len, read_records(world.kafka))) == 9
 
 

@@ -48,7 +48,7 @@ async def test_what_cannot_fit_writes_nothing_and_begins_by_itself_when_there_is
     leave_free(world.kafka, 150_000)
     restore = await advance(world, 3)
     assert (restore["phase"], world.condition(CLUSTER, "Stalled")) == ("Pending", ("True", "RestoreBlocked"))
-    assert "the restore doesn't fit: with all replicas it needs 29" in restore["message"]
+    assert "doesn't fit on the brokers' disks: it needs 29" in restore["message"]
     assert "Give the brokers larger disks" in restore["message"]
     assert (world.topic_names, "planHash" in restore) == (set(), False)
     leave_free(world.kafka, 1_000_000)
@@ -90,7 +90,7 @@ async def test_kafkas_that_hide_their_disks_are_archived_and_restored_with_a_war
     lost = await lose_everything(world)
     world.kafka.unsupported.add("DescribeLogDirs")
     (warning,) = (await advance(world, 2, workers=False))["warnings"]
-    assert warning.startswith("Kafka doesn't tell the free disk space of brokers")
+    assert warning.startswith("Kafka doesn't report the free disk space of brokers")
     assert not (await advance(world))["warnings"]
     check_restored(world, lost)
 
@@ -105,7 +105,7 @@ async def test_workers_stop_before_a_disk_is_full_and_go_on_when_it_has_room(wor
     restore = await advance(world, 2)
     assert (restore["phase"], restore["records"], world.find_keys("Job")) == ("Running", 0, [])
     assert world.condition(CLUSTER, "Stalled") == ("True", "RestoreBlocked")
-    assert "have too little disk space. Give the brokers larger disks" in restore["message"]
+    assert "have too little free disk space. Give the brokers larger disks" in restore["message"]
     leave_free(world.kafka, 1_000_000)
     await advance(world)
     check_restored(world, lost)
@@ -140,7 +140,7 @@ async def test_a_tiered_topic_has_to_fit_on_the_disks_of_a_kafka_without_tiered_
     assert "Or enable tiered storage, which topic history had" in restore["message"]
     leave_free(world.kafka, 10_000_000)
     warnings = (await advance(world))["warnings"]
-    assert warnings[0].startswith("topic history had tiered storage, which this Kafka refuses")
+    assert warnings[0].startswith("topic history used tiered storage, but this Kafka cluster rejects it")
     assert read_records(world.kafka, "history") == read_records(lost, "history")
 
 

@@ -328,7 +328,7 @@ async def test_a_worker_that_cant_open_the_archive_soon_says_why(world):
     await begin_restore(world)
     world.bucket().refuses_credentials = True
     (worker,) = make_workers(world)
-    with pytest.raises(Exception, match=r"the archive can't be read: .* refuses the credentials"):
+    with pytest.raises(Exception, match=r"the archive can't be read: .* rejects the credentials"):
         await asyncio.wait_for(worker.run(), 60)
 
 
@@ -456,7 +456,7 @@ async def test_too_many_keys_cost_rounds_or_more_records_but_no_keys_last_value(
         restored, had = read_pairs(world, partition=partition), archive.log[PartitionId(state, partition)]
         assert dict(restored) == {record.key: record.value for record in had}
         assert (len(restored) > len(dict(restored))) == has_more
-    assert ("couldn't track all keys of state-0" in json.dumps(status)) == has_more
+    assert ("memory to track all keys of state-0" in json.dumps(status)) == has_more
 
 
 @story
@@ -469,4 +469,4 @@ async def test_an_abandoned_restore_says_that_compacted_topics_lack_keys(world):
 
     await advance(world, workers=False)
 
-    assert any("topic state lacks each key whose last record" in one for one in read_restore(world)["warnings"])
+    assert any("topic state is missing every key whose latest" in one for one in read_restore(world)["warnings"])

@@ -64,9 +64,9 @@ def test_all_replicas_count_and_a_reserve_stays_free():
     plan = make_plan(make_topic("orders", 30, 30), make_topic("clicks", 35))
     assert judge(plan, 100, 100, 100) == (None, ())
     assert judge(plan, 99, 99, 99).refusal == (
-        "the restore doesn't fit: with all replicas it needs 285Gi, and the brokers' disks have room for 282Gi of that"
-        " (orders has 60Gi, clicks has 35Gi). Raise storage.size of the brokers' pools, or add brokers. The restore"
-        " begins by itself when there is room"
+        "the restore doesn't fit on the brokers' disks: it needs 285Gi including all replicas, but there is only room"
+        " for 282Gi (orders has 60Gi, clicks has 35Gi). Increase storage.size of the brokers' node pools, or add"
+        " brokers. The restore starts automatically when there is enough space"
     )
 
 
@@ -76,12 +76,13 @@ def test_large_disks_dont_make_up_for_a_small_one_that_has_a_replica_of_everythi
 
 def test_a_partition_cannot_be_spread_over_brokers():
     refusal = judge(make_plan(make_topic("orders", 1, 50)), *[50] * 6, replicas=1).refusal
-    assert "each replica of orders-1 needs 50Gi, and one of them would be on a disk with room for 45Gi" in refusal
+    assert "each replica of orders-1 needs 50Gi, but one replica would have to be placed" in refusal
+    assert "on a broker that only has room for 45Gi" in refusal
 
 
 def test_a_broker_that_is_too_small_for_its_share_is_only_a_doubt():
     refusal, (doubt,) = judge(make_plan(make_topic("orders", *[10] * 6)), 100, 100, 10, replicas=1)
-    assert (refusal, "each broker about 20Gi of it, and broker 2 has less room" in doubt) == (None, True)
+    assert (refusal, "each broker will receive about 20Gi, but broker 2 has less free space" in doubt) == (None, True)
 
 
 def test_an_estimate_refuses_nothing_and_hides_no_known_shortage():
@@ -109,7 +110,7 @@ def test_workers_wait_for_tiered_storage_and_block_the_restore_only_if_that_make
     plan = make_plan(make_topic("history", 900, config=TIERED), has_tiered_storage=True)
     waits = [find_room_wait(plan, list_disks(50, 4), timedelta(minutes=n), external=False) for n in (10, 40)]
     assert [wait.is_blocked for wait in waits] == [False, True]
-    assert "broker 1 has too little disk space, and tiered storage makes no room" in waits[1].message
+    assert "broker 1 has too little free disk space, and tiered storage isn't freeing any" in waits[1].message
     assert find_room_wait(replace(plan, has_tiered_storage=False), list_disks(4), timedelta(), external=False)[1]
 
 
@@ -137,6 +138,6 @@ def test_speed_and_time_left_are_those_of_the_last_minute_and_go_by_bytes_rather
     report(630, 4)
     status = report(660, 7)
     assert (status.bytes, status.bytes_per_second, status.seconds_left) == (7 * GI, round(GI / 10), 930)
-    assert status.message.endswith("53 % done, 7Gi of about 100Gi, 102.4Mi a second, about 16 minutes left")
+    assert status.message.endswith("53 % done, 7Gi of about 100Gi, 102.4Mi per second, about 16 minutes left")
     stalled = report(720, 7)
     assert (stalled.bytes_per_second, stalled.seconds_left) == (0, None)

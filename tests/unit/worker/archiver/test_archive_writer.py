@@ -256,7 +256,7 @@ async def test_a_zombie_stops_for_good(bench, fault):
         for number in range(1, taken + 10):
             bench.bucket.lose(commit_name(number))
     awake.set()
-    with pytest.raises(FencedError, match="another worker has written commit"):
+    with pytest.raises(FencedError, match="another archive writer has written archive commit"):
         await zombie
     assert (commit_name(taken) in bench.bucket.objects) == (fault != "expired")
     await bench.await_point()
@@ -265,14 +265,14 @@ async def test_a_zombie_stops_for_good(bench, fault):
 
 @story
 async def test_it_refuses_another_kafka_also_one_that_takes_the_address_later(bench):
-    with pytest.raises(RefusedError, match="but the archive follows other"):
+    with pytest.raises(RefusedError, match="but the archive is written from Kafka cluster other"):
         await bench.start(kafka_id="other")
     assert not (await bench.archive.refresh()).commits
     running = bench.start()
     await bench.await_point()
     bench.kafka.cluster_id = "new"
     bench.kafka.delete_topic("orders")
-    with pytest.raises(RefusedError, match="belong to the Kafka with id new"):
+    with pytest.raises(RefusedError, match="belong to Kafka cluster new"):
         await running
     assert all(point.topics for point in (await bench.archive.refresh()).points)
 
@@ -287,7 +287,7 @@ async def test_it_names_the_way_out_if_something_else_has_the_name_of_its_next_c
             bench.bucket.overwrite(name, b"junk")
 
     bench.bucket.before = add_junk
-    with pytest.raises(RefusedError, match=r"somebody else has added commits/\d+, move it out of the prefix; if"):
+    with pytest.raises(RefusedError, match=r"someone else added commits/\d+, move the object out of the prefix\. If"):
         await running
 
 
@@ -299,7 +299,7 @@ async def test_only_the_newest_timeline_is_written_and_it_begins_without_positio
     await bench.kill()
     await begin_timeline(bench.bucket.open(), 2, bench.kafka.cluster_id)
     last = (await bench.archive.refresh()).head
-    with pytest.raises(RefusedError, match="in timeline 2, so this worker"):
+    with pytest.raises(RefusedError, match=r"generation 2\), so this archive writer"):
         await bench.start()
     bench.start(timeline=2)
     await bench.await_point()
@@ -313,9 +313,9 @@ async def test_it_gives_up_on_a_bucket_that_stays_full_silent_or_emptied(bench):
     with pytest.raises(DeniedError, match="full"):
         await bench.start()
     bench.bucket.unreachable = True
-    with pytest.raises(UnreachableError, match="doesn't answer"):
+    with pytest.raises(UnreachableError, match="didn't return a valid response"):
         await bench.start()
-    with pytest.raises(RefusedError, match="doesn't have the archive any more"):
+    with pytest.raises(RefusedError, match="no longer contains the archive"):
         await bench.start(MemoryBucket())
 
 
@@ -365,8 +365,8 @@ async def test_retention_that_overtakes_the_writer_leaves_a_gap(bench):
         ("no leader", "partition bad-0 has no leader"),
         ("Read", "TOPIC_AUTHORIZATION_FAILED"),
         ("All", "TOPIC_AUTHORIZATION_FAILED"),
-        ("no key", "topic bad waits for its key of 2026-03-02"),
-        ("transaction", "bad-0 waits at offset 0 for an open transaction of producer 1000"),
+        ("no key", "topic bad is waiting for its encryption key for 2026-03-02"),
+        ("transaction", "bad-0 is waiting at offset 0 for an open transaction of producer 1000"),
         ("damage", "its CRC is wrong"),
     ],
 )
@@ -467,7 +467,7 @@ async def test_no_point_is_taken_while_groups_are_hidden(bench, fault):
     kafka.produce("orders", 0, "goes on")
     bench.start()
     await bench.expect_no_point(RESTORE_POINTS)
-    assert describe_stuck(bench.archive.head.stuck).startswith("no restore point can be taken: ")
+    assert describe_stuck(bench.archive.head.stuck).startswith("no restore point can be created: ")
     await bench.check()
     kafka.offline, kafka.authorizer = set(), False
     assert "billing" in (await bench.await_point()).groups
@@ -561,7 +561,7 @@ async def test_at_midnight_it_waits_for_the_new_days_key(bench):
     await bench.await_point()
     asyncio.get_running_loop().jump(86400)
     bench.kafka.produce("orders", 0, "waits")
-    assert "waits for its key of 2026-03-03" in await bench.expect_no_point(bench.place())
+    assert "is waiting for its encryption key for 2026-03-03" in await bench.expect_no_point(bench.place())
     bench.assign("orders")
     await bench.await_point()
     assert {chunk.key.day for commit in bench.archive.commits for chunk in commit.chunks} == {"2026-03-03"}

@@ -34,7 +34,7 @@ def test_an_assignment_that_was_changed_or_is_malformed_is_refused(tmp_path):
         WriterAssignment.read(file, "0" * 64)
     with pytest.raises(BadPlanError, match="another release"):
         WriterAssignment.from_json('{"format": 2}')
-    with pytest.raises(BadPlanError, match="topics and keys can't be read"):
+    with pytest.raises(BadPlanError, match="can't read its list of topics and encryption keys"):
         WriterTopics.from_bytes(b"")
 
 

@@ -52,7 +52,7 @@ async def test_after_a_clock_that_was_ahead_it_goes_on_and_returns_to_the_presen
     bench.kafka.produce("orders", 0, "before the operator has looked")
     await await_commits(bench, 3)
     await bench.check()
-    assert bench.archive.head.stuck[WRITER_CLOCK].startswith("the writer's clock is 3 days behind the archive's last")
+    assert bench.archive.head.stuck[WRITER_CLOCK].startswith("the archive writer's clock is 3 days behind the last")
     bench.assign("orders", future_ms=bench.archive.head.time_ms)
     await await_commits(bench, 4)
     bench.kafka.produce("orders", 0, "afterwards")
