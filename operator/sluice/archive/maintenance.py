@@ -51,7 +51,7 @@ def describe_verification(found: ArchiveVerification) -> Mapping[str, Any]:
     """Whether the archive is ``sound``, and a short ``message``."""
     if not found.findings:
         read = f"{format_count(found.commits, 'commit')} with {format_count(found.records, 'record')}"
-        return {"sound": True, "message": f"decrypted and checked {read} ({format_bytes(found.size)})"}
+        return {"sound": True, "message": f"decrypted and checked {read} ({format_bytes(found.size)}B)"}
     listed = join_some([str(finding)[:_LONGEST_FINDING] for finding in found.findings], 3)
     number = format_count(len(found.findings) + found.unlisted, "defect")
     return {"sound": False, "message": f"the archive has {number}: {listed}"}

@@ -220,5 +220,5 @@ async def run_verify(kube: Kube, name: str, output: str | None, seconds: int, na
     if output is not None:
         print(format_output({"sound": is_sound, "message": verified.message}, output))
     else:
-        print(escape_controls(f"{name}{' is sound' if is_sound else ''}: {verified.message}"))
+        print(escape_controls(f"{name}{' is intact' if is_sound else ''}: {verified.message}"))
     return 0 if is_sound else 1

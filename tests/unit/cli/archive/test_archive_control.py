@@ -219,7 +219,7 @@ async def test_a_root_key_in_a_secret_is_rotated_in_two_runs_with_a_change_of_th
 
     (tmp_path / "old.key").write_text("01" * 32)
     code, told = await run("rotate", "--new-key-file old.key")
-    assert (code, "has a former root key" in told) == (1, True)
+    assert (code, "contains an old root key" in told) == (1, True)
 
 
 @pytest.mark.parametrize("text", ["", "my notes", "07" * 32])

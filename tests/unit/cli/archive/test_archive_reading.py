@@ -246,7 +246,7 @@ async def test_topics_of_one_name_are_never_mixed(archive):
     ("flags", "code", "told"),
     [
         ("--topic order", 1, "topic order, or all of the topic's records have expired. Topics in the archive: orders"),
-        ("--topic orders --partition 2", 1, "has 2 partitions of orders"),
+        ("--topic orders --partition 2", 1, "topic orders has no partition 2"),
         ("--topic orders --from 1", 2, "add --partition"),
         ("--topic orders --from 1h --to 2h", 2, "isn't before --to"),
         ("--topic orders --from 2027-01-01T12:00", 2, "time zone"),

@@ -75,7 +75,7 @@ async def test_the_newest_restore_point_keeps_what_kafka_still_has_until_there_i
     world.writer.starts[customers, 0] = 0
     await pass_days(world, 6)
     assert [await read_values(world, topic) for topic in (orders, customers)] == [[], [b"old"]]
-    assert "topic customers stay: the newest restore point needs them" in world.message(ARCHIVE, ON_TIME)
+    assert "topic customers haven't expired, because the newest restore point" in world.message(ARCHIVE, ON_TIME)
     world.writer.copy_base(customers, 0, 0, 1)
     await pass_days(world, 1)
     assert world.condition(ARCHIVE, ON_TIME) == ("True", "Kept")

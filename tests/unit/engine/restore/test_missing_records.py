@@ -67,7 +67,9 @@ async def test_holes_need_a_consent_that_names_them_before_anything_is_written(w
     await lose_everything(world)
     restore = await advance(world, 3)
     (entry,) = restore["missing"]
-    assert "lacks 14 offsets that Kafka had at the restore point: 5 to 16 of orders-0, 0 to 1 of" in restore["message"]
+    assert (
+        "missing 14 offsets that Kafka had at the restore point: 5 to 16 of orders-0, 0 to 1 of" in restore["message"]
+    )
     assert f'add "{entry}" to spec.restoreFrom.allowMissing' in restore["message"]
     allow(world, f"{entry[:-4]}0000", "offsets/999/00", "packs/2027-01-01/")
     assert (await advance(world, 2))["missing"] == [entry]
@@ -207,7 +209,7 @@ async def test_the_result_tells_what_a_hole_means_for_a_compacted_topic(world):
     restore = await advance(world, 2)
     assert "no exact copy of the compacted topic state as of this restore point" in restore["warnings"][1]
     allow(world, *restore["missing"])
-    assert "the compacted topic state lacks records, so keys may be" in (await advance(world))["warnings"][-1]
+    assert "the compacted topic state is missing records, so keys may be" in (await advance(world))["warnings"][-1]
 
 
 async def lose_a_pack(world):
@@ -233,7 +235,7 @@ async def test_a_lost_pack_needs_a_consent_that_names_it_and_the_result_tells_wh
     await lose_everything(world, RESTORE | {"allowMissing": [f"{name}0", "packs/2001-01-01/"]})
     restore = await advance(world, 4)
     assert (restore["phase"], restore["missing"], world.condition(CLUSTER, "Stalled")) == ("Running", [name], BLOCKED)
-    assert f"object {name} is missing or damaged, so the restore of orders-1 waits" in restore["message"]
+    assert f"object {name} is missing or damaged, so the restore of orders-1 is waiting" in restore["message"]
     assert [len(values) for values in list_values(world)] == [7, 2, 0]
     allow(world, f"{name.rpartition('/')[0]}/" if by_folder else name)
     restore = await advance(world)

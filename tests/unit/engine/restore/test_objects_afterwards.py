@@ -336,7 +336,7 @@ async def test_a_hold_from_after_an_older_point_keeps_its_records(world):
     await world.settle(CLUSTER)
     await reconcile_often(world, key := world.put("RetentionHold", "case", hold))
     lost = await lose_everything(world, RESTORE | {"time": older, "allowOlderThan": await archive_kafka(world)})
-    assert "topic orders is held" in "".join((await advance(world))["warnings"])
+    assert "topic orders is under a retention hold" in "".join((await advance(world))["warnings"])
     await pass_time(world, 30 * 86_400)
     world.kafka.clean()
     assert read_records(world.kafka) == read_records(lost)
@@ -375,7 +375,7 @@ async def test_a_topic_that_comes_back_from_its_deletion_window_is_told(world):
     await reconcile_often(world, world.find_keys("DeletedTopic")[0])
     await archive_kafka(world)
     await lose_everything(world)
-    assert "topic former was to be deleted after a deletion window" in "".join((await advance(world))["warnings"])
+    assert "topic former was due to be deleted after a deletion window" in "".join((await advance(world))["warnings"])
 
 
 def test_sluices_own_brokers_get_revocations_and_holds_but_no_valid_login():

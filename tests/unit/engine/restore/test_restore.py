@@ -289,7 +289,7 @@ async def test_old_records_pass_a_kafka_with_strict_defaults_and_fewer_brokers(w
     assert world.kafka.topics["history"].config == {"retention.ms": "-1"}
     assert world.kafka.topics["state"].config == lost.topics["state"].config
     assert "topics history, orders, state have fewer replicas" in list_warnings(world)
-    assert "topic history loses throttled replicas" in list_warnings(world)
+    assert "throttled replicas aren't restored for topic history" in list_warnings(world)
     assert "topic orders has records that are older than retention.ms" in list_warnings(world)
 
 

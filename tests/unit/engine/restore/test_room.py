@@ -137,7 +137,7 @@ async def test_a_tiered_topic_has_to_fit_on_the_disks_of_a_kafka_without_tiered_
     leave_free(world.kafka, 950_000)
     restore = await advance(world, 2)
     assert (restore["phase"], world.topic_names) == ("Pending", set())
-    assert "Or enable tiered storage, which topic history had" in restore["message"]
+    assert "Or enable tiered storage, which topic history used" in restore["message"]
     leave_free(world.kafka, 10_000_000)
     warnings = (await advance(world))["warnings"]
     assert warnings[0].startswith("topic history used tiered storage, but this Kafka cluster rejects it")
