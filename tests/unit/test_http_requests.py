@@ -245,7 +245,7 @@ async def test_a_body_may_be_exactly_as_large_as_the_limit(serve, form):
         (query_vault, 503, "is sealed"),
         (query_vault, 403, "Renew the token"),
         (read_signed_url, 503, "HTTP 503"),
-        (read_signed_url, 403, "has expired or is refused"),
+        (read_signed_url, 403, "has expired or was rejected"),
     ],
 )
 async def test_a_large_error_page_is_explained_by_its_status(serve, send, status, words):
