@@ -81,7 +81,7 @@ def annotate(kind, **annotations):
     ("kind", "exists", "annotations", "level", "words"),
     [
         ("Archive", True, {"rotate": "1"}, "error", "only a root key in Vault"),
-        ("Archive", False, {"replace_keys": "orders"}, "error", "Set topic NAME"),
+        ("Archive", False, {"replace_keys": "orders"}, "error", "Use topic NAME"),
         ("RetentionHold", True, {"release": " "}, "error", "needs a reason"),
         ("ReplayJob", True, {"break_glass": " "}, "error", "needs a reason"),
         ("MessagingCluster", True, {"break_glass": "x" * 1001}, "error", "needs a reason"),
