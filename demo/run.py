@@ -247,7 +247,7 @@ def _show_replay(step: Step, body: Body | None) -> None:
     status = (body or {}).get("status") or {}
     progress = status.get("progress")
     if progress:
-        step.say(f"{progress['percent']} %, {progress['records']:,} records")
+        step.say(f"{progress['percent']}%, {progress['records']:,} records")
     else:
         step.say(condition(body, "Ready").get("message") or "waiting for the plan")
 

@@ -46,11 +46,17 @@ class Mode(StrEnum):
 
 
 class ReplayJobSpec(Model):
-    """One replay. After its creation, only fields that control its run can be changed."""
+    """One replay. After it is created, only the fields that control how it runs can be changed."""
 
     model_config = rules(
         cel(
-            "self.mode == oldSelf.mode && has(self.source) == has(oldSelf.source) && has(self.target) == has(oldSelf.target) && has(self.rewind) == has(oldSelf.rewind) && has(self.redrive) == has(oldSelf.redrive) && (!has(self.redrive) || self.redrive == oldSelf.redrive) && (!has(self.source) || self.source == oldSelf.source) && (!has(self.target) || self.target == oldSelf.target) && (!has(self.rewind) || self.rewind == oldSelf.rewind) && self.clusterRef == oldSelf.clusterRef && self.ordering == oldSelf.ordering && self.dryRun == oldSelf.dryRun && has(self.runId) == has(oldSelf.runId) && (!has(self.runId) || self.runId == oldSelf.runId)",
+            "self.mode == oldSelf.mode && has(self.source) == has(oldSelf.source) && has(self.target) == "
+            "has(oldSelf.target) && has(self.rewind) == has(oldSelf.rewind) && has(self.redrive) == "
+            "has(oldSelf.redrive) && (!has(self.redrive) || self.redrive == oldSelf.redrive) && (!has(self.source) || "
+            "self.source == oldSelf.source) && (!has(self.target) || self.target == oldSelf.target) && "
+            "(!has(self.rewind) || self.rewind == oldSelf.rewind) && self.clusterRef == oldSelf.clusterRef && "
+            "self.ordering == oldSelf.ordering && self.dryRun == oldSelf.dryRun && has(self.runId) == "
+            "has(oldSelf.runId) && (!has(self.runId) || self.runId == oldSelf.runId)",
             "a replay can't be changed after it was created: delete it, or create another ReplayJob",
         ),
         cel(
@@ -58,55 +64,85 @@ class ReplayJobSpec(Model):
             needs.COPY_NEEDS,
         ),
         cel(
-            "self.mode != 'Rewind' || (has(self.rewind) && !has(self.source) && !has(self.target) && !has(self.redrive) && self.ordering == 'Refuse' && self.parallelism == 1 && self.backoffLimit == 6 && !has(self.select) && !has(self.headers) && !has(self.validation) && self.provenance == 'None' && !self.excludeReplayed && !has(self.skipPresent) && !has(self.pace) && !has(self.template))",
+            "self.mode != 'Rewind' || (has(self.rewind) && !has(self.source) && !has(self.target) && "
+            "!has(self.redrive) && self.ordering == 'Refuse' && self.parallelism == 1 && self.backoffLimit == 6 && "
+            "!has(self.select) && !has(self.headers) && !has(self.validation) && self.provenance == 'None' && "
+            "!self.excludeReplayed && !has(self.skipPresent) && !has(self.pace) && !has(self.template))",
             needs.REWIND_NEEDS,
         ),
         cel(
-            "self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && self.provenance == 'Headers' && !has(self.target) && !has(self.rewind) && !has(self.skipPresent) && self.ordering != 'SkipSuperseded')",
+            "self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && self.provenance == 'Headers' && "
+            "!has(self.target) && !has(self.rewind) && !has(self.skipPresent) && self.ordering != 'SkipSuperseded')",
             needs.REDRIVE_NEEDS,
         ),
         cel(
-            "!has(self.redrive) || !has(self.source) || !has(self.source.topic) || !self.redrive.topics.exists(t, (has(t.target) ? t.target : t.origin) == self.source.topic)",
+            "!has(self.redrive) || !has(self.source) || !has(self.source.topic) || !self.redrive.topics.exists(t, "
+            "(has(t.target) ? t.target : t.origin) == self.source.topic)",
             needs.ONTO_ITSELF,
         ),
         cel(
-            "has(self.select) == has(oldSelf.select) && has(self.headers) == has(oldSelf.headers) && (!has(self.headers) || self.headers == oldSelf.headers) && self.provenance == oldSelf.provenance && self.excludeReplayed == oldSelf.excludeReplayed && has(self.skipPresent) == has(oldSelf.skipPresent) && (!has(self.skipPresent) || self.skipPresent == oldSelf.skipPresent) && has(self.validation) == has(oldSelf.validation) && (!has(self.validation) || self.validation == oldSelf.validation)",
-            "the selection and changes of records can't be changed after a replay was created: delete it, or create another ReplayJob",
+            "has(self.select) == has(oldSelf.select) && has(self.headers) == has(oldSelf.headers) && "
+            "(!has(self.headers) || self.headers == oldSelf.headers) && self.provenance == oldSelf.provenance && "
+            "self.excludeReplayed == oldSelf.excludeReplayed && has(self.skipPresent) == has(oldSelf.skipPresent) && "
+            "(!has(self.skipPresent) || self.skipPresent == oldSelf.skipPresent) && has(self.validation) == "
+            "has(oldSelf.validation) && (!has(self.validation) || self.validation == oldSelf.validation)",
+            "the fields that select or change records can't be changed after a replay was created: delete it, or "
+            "create another ReplayJob",
         ),
         cel(
-            "!has(self.source) || (has(self.source.topics) == (has(self.target) && has(self.target.topics)) && (!has(self.source.topics) || (self.source.topics.size() == self.target.topics.size() && self.source.topics.all(s, self.target.topics.exists(t, t.source == s.topic)))))",
+            "!has(self.source) || (has(self.source.topics) == (has(self.target) && has(self.target.topics)) && "
+            "(!has(self.source.topics) || (self.source.topics.size() == self.target.topics.size() && "
+            "self.source.topics.all(s, self.target.topics.exists(t, t.source == s.topic)))))",
             needs.SEVERAL_TOPICS,
         ),
         cel(
-            "!has(self.target) || !has(self.target.topics) || self.target.topics.all(t, self.target.topics.exists_one(o, o.topic == t.topic))",
+            "!has(self.target) || !has(self.target.topics) || self.target.topics.all(t, "
+            "self.target.topics.exists_one(o, o.topic == t.topic))",
             needs.OWN_TARGETS,
         ),
         cel(
-            "!has(self.source) || !has(self.target) || has(self.target.clusterRef) || (has(self.source.archive) && has(self.source.archive.topicId)) || (has(self.source.topic) && has(self.target.topic) ? self.source.topic != self.target.topic : !has(self.source.topics) || !has(self.target.topics) || !self.target.topics.exists(t, self.source.topics.exists(s, s.topic == t.topic)))",
+            "!has(self.source) || !has(self.target) || has(self.target.clusterRef) || (has(self.source.archive) && "
+            "has(self.source.archive.topicId)) || (has(self.source.topic) && has(self.target.topic) ? "
+            "self.source.topic != self.target.topic : !has(self.source.topics) || !has(self.target.topics) || "
+            "!self.target.topics.exists(t, self.source.topics.exists(s, s.topic == t.topic)))",
             needs.COPY_ONTO_ITSELF,
         ),
         cel(
-            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.source) || !has(self.target) || ((has(self.target.clusterRef) || (has(self.source.topic) ? self.source.topic != self.validation.deadLetterTopic : !has(self.source.topics) || !self.source.topics.exists(s, s.topic == self.validation.deadLetterTopic))) && (has(self.target.topic) ? self.target.topic != self.validation.deadLetterTopic : !self.target.topics.exists(t, t.topic == self.validation.deadLetterTopic)))",
+            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.source) || !has(self.target) "
+            "|| ((has(self.target.clusterRef) || (has(self.source.topic) ? self.source.topic != "
+            "self.validation.deadLetterTopic : !has(self.source.topics) || !self.source.topics.exists(s, s.topic == "
+            "self.validation.deadLetterTopic))) && (has(self.target.topic) ? self.target.topic != "
+            "self.validation.deadLetterTopic : !self.target.topics.exists(t, t.topic == "
+            "self.validation.deadLetterTopic)))",
             needs.NO_DEAD_LETTERS_THERE,
         ),
         cel(
-            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.redrive) || !has(self.source) || ((!has(self.source.topic) || self.source.topic != self.validation.deadLetterTopic) && !self.redrive.topics.exists(t, (has(t.target) ? t.target : t.origin) == self.validation.deadLetterTopic))",
+            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.redrive) || "
+            "!has(self.source) || ((!has(self.source.topic) || self.source.topic != self.validation.deadLetterTopic) "
+            "&& !self.redrive.topics.exists(t, (has(t.target) ? t.target : t.origin) == "
+            "self.validation.deadLetterTopic))",
             needs.NO_DEAD_LETTERS_THERE,
         ),
         cel(
-            "!has(self.target) || !has(self.target.clusterRef) || self.target.clusterRef.name != self.clusterRef.name || (has(self.target.clusterRef.__namespace__) ? !has(self.clusterRef.__namespace__) || self.target.clusterRef.__namespace__ != self.clusterRef.__namespace__ : has(self.clusterRef.__namespace__))",
+            "!has(self.target) || !has(self.target.clusterRef) || self.target.clusterRef.name != self.clusterRef.name "
+            "|| (has(self.target.clusterRef.__namespace__) ? !has(self.clusterRef.__namespace__) || "
+            "self.target.clusterRef.__namespace__ != self.clusterRef.__namespace__ : "
+            "has(self.clusterRef.__namespace__))",
             needs.ANOTHER_CLUSTER,
         ),
         cel(
-            "!has(self.target) || self.target.partitioning == 'Preserve' || (self.ordering != 'SkipSuperseded' && !has(self.skipPresent))",
+            "!has(self.target) || self.target.partitioning == 'Preserve' || (self.ordering != 'SkipSuperseded' && "
+            "!has(self.skipPresent))",
             needs.LOOKS_AT_SAME_PARTITION,
         ),
         cel(
-            "has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || self.allowRepeatsIn == oldSelf.allowRepeatsIn)",
+            "has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || "
+            "self.allowRepeatsIn == oldSelf.allowRepeatsIn)",
             "allowRepeatsIn can't be changed after a replay was created: delete it, or create another ReplayJob",
         ),
         cel(
-            "!has(self.target) || !has(self.target.schema) || self.target.schema == 'Keep' || !has(self.skipPresent) || !has(self.skipPresent.field)",
+            "!has(self.target) || !has(self.target.schema) || self.target.schema == 'Keep' || !has(self.skipPresent) "
+            "|| !has(self.skipPresent.field)",
             needs.CONVERTS_FIELDS,
         ),
         cel("self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)", needs.ONLY_REDRIVE),
@@ -114,96 +150,143 @@ class ReplayJobSpec(Model):
     )
 
     cluster_ref: ClusterReference = Field(
-        description="The cluster of the source, and of the target unless `target.clusterRef` names another."
+        description=(
+            "The cluster that contains the source. It also contains the target, unless `target.clusterRef` is set."
+        )
     )
     mode: Mode = Field(
         default=Mode.COPY,
-        description="`Copy`: copies records from `source` to `target`. `Redrive`: sends the dead letters in `source` back to their topics, as set in `redrive`. `Rewind`: moves the committed offsets of a consumer group, as set in `rewind`.",
+        description=(
+            "`Copy`: copies records from `source` to `target`. `Redrive`: sends the dead letters in `source` back to "
+            "their topics, as set in `redrive`. `Rewind`: moves the committed offsets of a consumer group, as set in "
+            "`rewind`."
+        ),
     )
     source_: Source | None = Field(
-        alias="source", default=None, description="With `mode: Copy` and `Redrive`: what is replayed."
+        alias="source", default=None, description="The records to replay. Used with `mode: Copy` and `mode: Redrive`."
     )
     target_: Target | None = Field(
-        alias="target", default=None, description="With `mode: Copy`: where records are copied to."
+        alias="target", default=None, description="Where the records are copied to. Used with `mode: Copy`."
     )
     redrive_: Redrive | None = Field(
         alias="redrive",
         default=None,
-        description="With `mode: Redrive`: the format of the dead letters, and the topics that they are sent to.",
+        description="The format of the dead letters, and the topics that they are sent to. Used with `mode: Redrive`.",
     )
     rewind_: Rewind | None = Field(
         alias="rewind",
         default=None,
-        description="With `mode: Rewind`: the consumer group whose positions are moved, and where to.",
+        description="The consumer group to move, and its new offsets. Used with `mode: Rewind`.",
     )
-    select: Selection | None = Field(default=None, description="Which records of the range are copied; all unless set.")
+    select: Selection | None = Field(
+        default=None, description="Filters that select which records of the range are copied. Default: all records."
+    )
     exclude_replayed: bool = Field(
         default=False,
-        description="Leave out records that a replay has written (those with a header `sluice-replay-job` or `sluice-replay-count`).",
+        description=(
+            "If true, records that a replay wrote are skipped. They are recognized by the header `sluice-replay-job` "
+            "or `sluice-replay-count`."
+        ),
     )
     skip_present: SkipPresent | None = Field(
         default=None,
-        description="Leave out records that the target already has, so that overlapping replays create no duplicates.",
+        description=(
+            "Skips records that are already in the target, so that overlapping replays don't create duplicates."
+        ),
     )
-    headers: HeaderChanges | None = Field(default=None, description="Headers to leave out or to rename.")
+    headers: HeaderChanges | None = Field(default=None, description="Headers to remove or rename in the copies.")
     provenance: Provenance = Field(
         default=Provenance.NONE,
-        description="Whether records get headers that tell where they come from. With `Headers`, each record gets three, which replace headers of the same names. `sluice-replay-job`: namespace/name of the ReplayJob, and its `runId` if there is one. `sluice-replay-count`: how often the record was replayed. `sluice-replay-source`: topic/partition/offset; in a copy to another cluster, this begins with namespace/name of the source's cluster and a slash.",
+        description=(
+            "Whether each copy gets headers that identify where it came from. `Headers` adds three headers, replacing "
+            "any with the same names. `sluice-replay-job` is the ReplayJob's namespace/name, and its `runId` if set. "
+            "`sluice-replay-count` is the number of times that the record was replayed. `sluice-replay-source` is the "
+            "original topic/partition/offset. In a copy to another cluster, it is prefixed with the source cluster's "
+            "namespace/name and a slash."
+        ),
     )
     validation: Validation | None = Field(
         default=None,
-        description="Validate values with `spec.schema` of the target's Topic. Without this field, values aren't checked.",
+        description=(
+            "Validates values against `spec.schema` of the target's Topic object. If this field isn't set, values "
+            "aren't validated."
+        ),
     )
     ordering: Ordering = Field(
         default=Ordering.REFUSE,
-        description="What to do if the target is compacted or has live writers, where the replay would put old values after newer ones. `Refuse`: refuse the replay. `AcceptReordering`: copy all records. `SkipSuperseded`: leave out records if the target has a record of the same key with the same or a later timestamp.",
+        description=(
+            "What to do if the target is compacted or has active producers, so that the replay would write old values "
+            "after newer ones. `Refuse` refuses the replay. `AcceptReordering` copies all records. `SkipSuperseded` "
+            "skips a record if the target contains a record with the same key and the same or a later timestamp."
+        ),
     )
     allow_repeats_in: list[TopicName] | None = Field(
         default=None,
         min_length=1,
         max_length=200,
-        description="Consent to delivering records again in these topics, whose Topics have `delivery: AtMostOnce`: by writing to them, or by moving a group back in them. Use their names in Kafka.",
+        description=(
+            "Topics with `delivery: AtMostOnce` in which this replay may deliver records again, either by writing to "
+            "them or by moving a group back. Use the topics' names in Kafka."
+        ),
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     dry_run: bool = Field(
-        default=False, description="Only make the plan, and show it in the status. Nothing is copied or moved."
+        default=False,
+        description=(
+            "If true, Sluice only makes the plan and shows it in the status. No records are copied, and no offsets are "
+            "moved."
+        ),
     )
     run_id: str | None = Field(
         default=None,
         min_length=1,
         max_length=64,
-        description="A completed replay isn't run again with the same name and spec. To run it again, set another runId.",
+        description=(
+            "Distinguishes runs of the same replay. A completed replay doesn't run again with the same name and spec, "
+            "so set a new `runId` to repeat it."
+        ),
     )
     pace: Pace | None = Field(
         default=None,
-        description="Speed limits. Without them, the replay is as fast as brokers allow. The limits can be changed while the replay runs: "
-        "workers follow once the kubelet has brought them the change, usually within a minute.",
+        description=(
+            "Speed limits. Without them, the replay runs as fast as the brokers allow. You can change the limits while "
+            "the replay runs. Workers apply a change once the kubelet has delivered it, usually within a minute."
+        ),
     )
     parallelism: int = Field(
         default=1,
         ge=1,
         le=100,
-        description="Number of workers; partitions are distributed among them by size. It can be changed while the "
-        "replay runs: the remaining work is then distributed again.",
+        description=(
+            "Number of workers. Partitions are distributed among the workers by size. If you change this while the "
+            "replay runs, the remaining work is redistributed."
+        ),
     )
     backoff_limit: int = Field(
         default=6,
         ge=0,
         le=1000,
-        description="How many times failed workers may be restarted, counted over all workers. Outages of Kafka and lost machines don't count.",
+        description=(
+            "How many times failed workers may be restarted, in total for all workers. Kafka outages and lost "
+            "Kubernetes nodes don't count."
+        ),
     )
     template: WorkerPodTemplate | None = Field(
         default=None,
-        description="Additions to the workers' pods. If they change while the replay runs, its pods are replaced.",
+        description="Settings for the worker pods. If you change them while the replay runs, the pods are replaced.",
     )
     active_deadline_seconds: int | None = Field(
         default=None,
         ge=1,
-        description="Seconds after which the replay fails. The time stops while the replay is suspended, and starts "
-        "from zero when it is resumed, as with a Kubernetes Job.",
+        description=(
+            "Time limit in seconds, after which the replay fails. As with a Kubernetes Job, the timer stops while the "
+            "replay is suspended, and restarts from zero when it is resumed."
+        ),
     )
     ttl_seconds_after_finished: int | None = Field(
-        default=None, ge=0, description="Seconds after which the finished object is deleted; it is kept unless set."
+        default=None,
+        ge=0,
+        description="Number of seconds after which a finished ReplayJob is deleted. By default, it is kept.",
     )
 
     @model_validator(mode="after")
@@ -378,22 +461,31 @@ class ReplayControl(Model):
     wanted: Wanted = Field(description="The latest request.")
     handled: list[str] = Field(
         default_factory=list,
-        description="Requests that Sluice has carried out, and won't repeat, the latest last. Each entry has the action, and the start of the SHA-256 of the annotation's value.",
+        description=(
+            "Requests that Sluice has carried out and won't repeat, oldest first. Each entry contains the action and "
+            "the start of the SHA-256 of the annotation's value."
+        ),
     )
 
 
 class ReplayJobStatus(Status):
     """Observed state of a replay."""
 
-    phase: ReplayPhase | None = Field(default=None, description="State of the replay.")
+    phase: ReplayPhase | None = Field(default=None, description="Current phase of the replay.")
     source_topic: str | None = Field(
         default=None,
         description="With `source.deadLettersOf`: the group's dead-letter topic when the replay was planned.",
     )
-    plan: ReplayPlan | None = Field(default=None, description="The frozen plan of a Copy.")
+    plan: ReplayPlan | None = Field(
+        default=None, description="The plan of a Copy or a Redrive, which fixes the range of offsets to copy."
+    )
     estimate: ReplayEstimate | None = Field(
         default=None,
-        description="With `dryRun`, for a Copy or a Redrive: estimate of what the replay would write. Missing if the range is empty or can't be read. Also missing if the replay needs approval, or if its workers would get no credentials, because the estimate reveals contents of records.",
+        description=(
+            "For a dry run of a Copy or a Redrive, an estimate of what the replay would write. Omitted if the range is "
+            "empty or can't be read. Also omitted if the replay needs approval or its workers wouldn't get "
+            "credentials, because the estimate reveals information about the records."
+        ),
     )
     rewind: RewindStatus | None = Field(default=None, description="The plan of a Rewind.")
     progress: ReplayProgress | None = Field(default=None, description="Progress of the replay.")
@@ -401,13 +493,18 @@ class ReplayJobStatus(Status):
         default=None, description="Requests to suspend, resume, cancel, revoke or undo the replay."
     )
     approval: ReplayApproval | None = Field(
-        default=None, description="Approvals with which the replay began, if it needed any."
+        default=None, description="The approvals with which the replay started, if it needed any."
     )
     start_time: Timestamp | None = Field(
         default=None,
-        description="When the workers were started or resumed. For a Rewind: when it began to wait for its group, or was resumed. `activeDeadlineSeconds` counts from here.",
+        description=(
+            "When the workers were started or resumed. For a Rewind, when it started waiting for its group or was "
+            "resumed. `activeDeadlineSeconds` is measured from this time."
+        ),
     )
-    completion_time: Timestamp | None = Field(default=None, description="When the replay ended, successfully or not.")
+    completion_time: Timestamp | None = Field(
+        default=None, description="When the replay finished, whether or not it succeeded."
+    )
     trace_id: str | None = Field(
         default=None, description="Id of the replay's trace in OpenTelemetry. Only set if the operator sends traces."
     )

@@ -8,26 +8,27 @@ from sluice.api.base import Model
 
 
 class Approver(Model):
-    """Somebody who approved a plan."""
+    """A user who approved a plan."""
 
     user: str = Field(description="Name of the user, as the API server authenticated them.")
-    at: str = Field(description="Time of the request, by the clock of the operator that admitted it.")
+    at: str = Field(description="Time of the request, according to the clock of the operator that admitted it.")
 
 
 class BrokenGlass(Model):
-    """Somebody who let a replay begin without the approvals that it needs."""
+    """A break-glass override, by which a user let a replay start without its required approvals."""
 
     user: str = Field(description="Name of the user, as the API server authenticated them.")
     reason: str = Field(description="Reason that the user gave.")
-    at: str = Field(description="Time of the request, by the clock of the operator that admitted it.")
+    at: str = Field(description="Time of the request, according to the clock of the operator that admitted it.")
 
 
 class ReplayApproval(Model):
-    """The approvals, or the break-glass override, that let a replay begin."""
+    """The approvals, or the break-glass override, that let a replay start."""
 
     plan_hash: str = Field(description="Hash of the plan that was approved.")
     needed: int = Field(description="Number of approvals that the plan needed.")
     approvers: list[Approver] = Field(default_factory=list, description="Users who approved the plan.")
     broken_glass: BrokenGlass | None = Field(
-        default=None, description="Who started the replay without the needed approvals, if somebody did."
+        default=None,
+        description="The break-glass override, if someone started the replay without its required approvals.",
     )

@@ -39,8 +39,10 @@ class MigratedRecord(Model):
     topic: str = Field(description="Source topic of the record.")
     partition: int = Field(description="Partition.")
     offset: int = Field(description="Offset.")
-    version: int | None = Field(default=None, description="Version of the source's schema that wrote the value.")
-    before: RecordText = Field(description="The value in the source, decoded as JSON. A long one is cut.")
+    version: int | None = Field(
+        default=None, description="Version of the source's schema that the value was written with."
+    )
+    before: RecordText = Field(description="The value in the source, decoded as JSON. Long values are truncated.")
     after: RecordText | None = Field(
         default=None, description="The value as it would be written, decoded as JSON. Missing if the record is invalid."
     )
@@ -51,17 +53,26 @@ class ReplayEstimate(Model):
     """A dry run's estimate of the replay, from batches sampled across its range."""
 
     records: int = Field(
-        description="About how many records would be written. Records that `latestPerKey`, `SkipSuperseded` and `skipPresent` would leave out count as written, because their number isn't known."
+        description=(
+            "Estimated number of records that would be written. It includes records that `latestPerKey`, "
+            "`SkipSuperseded` or `skipPresent` would skip, because a sample can't show how many those are."
+        )
     )
-    bytes: int = Field(description="About how many bytes would be written, counted in compressed record batches.")
-    invalid: int = Field(default=0, description="With `validation`: about how many records are invalid.")
+    bytes: int = Field(description="Estimated size of the compressed record batches that would be written, in bytes.")
+    invalid: int = Field(default=0, description="With `validation`: estimated number of invalid records.")
     expression_problems: list[ProblemRecords] | None = Field(
         default=None,
-        description="About how many records the expression in `select.value` can't be evaluated for, by cause, and in about how many it compares different types. Rare causes may be missing from the sample.",
+        description=(
+            "Estimated numbers of records for which the expression in `select.value` can't be evaluated or compares "
+            "different types, by cause. Rare causes may be missing from the sample."
+        ),
     )
     seconds: int | None = Field(
         default=None,
-        description="About how long the replay would take after its workers have started, in seconds. It is based on `pace` or on the usual speed of workers; brokers may be slower. Missing if `pace.original.longestGapSeconds` is set.",
+        description=(
+            "Estimated duration in seconds, from when the workers have started. It is based on `pace` or on the usual "
+            "speed of workers, and the brokers may be slower. Omitted if `pace.original.longestGapSeconds` is set."
+        ),
     )
     looked_at: int = Field(description="Number of records that the estimate is based on.")
     problem: str | None = Field(
@@ -73,5 +84,8 @@ class ReplayEstimate(Model):
     migrated: list[MigratedRecord] | None = Field(
         default=None,
         max_length=10,
-        description="With `target.schema: Migrate` and `validation.samples: Full`: some values before and after their migration.",
+        description=(
+            "With `target.schema: Migrate` and `validation.samples: Full`: some values before and after their "
+            "migration."
+        ),
     )

@@ -27,18 +27,27 @@ class LagHold(Model):
         default=None,
         min_length=1,
         max_length=100,
-        description="Names in Kafka of the topics in which the group's lag counts. Default: those that the replay writes to.",
+        description=(
+            "The topics in which the group's lag is measured, by their names in Kafka. Default: the replay's targets."
+        ),
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     lag_above: int = Field(
         ge=1,
-        description="The replay pauses while the group's lag, summed over all partitions, is above this number of records. If the number is below the number of partitions, Sluice uses the number of partitions instead: groups never commit past the last transaction marker, so each partition may keep a lag of 1. In partitions without a committed offset, all records count as lag.",
+        description=(
+            "The replay pauses while the group's total lag is above this number of records. If this number is lower "
+            "than the number of partitions, Sluice uses the number of partitions instead. The reason is that groups "
+            "never commit past the last transaction marker, so each partition may keep a lag of 1. In a partition "
+            "without a committed offset, all records count as lag."
+        ),
     )
     resume_at: int | None = Field(
         default=None,
         ge=0,
-        description="The replay continues at this lag or less; half of `lagAbove` unless set, so that it doesn't "
-        "stop and start all the time.",
+        description=(
+            "A paused replay continues when the lag falls to this number. Default: half of `lagAbove`, so that the "
+            "replay doesn't constantly stop and start."
+        ),
     )
 
     @property
@@ -48,7 +57,7 @@ class LagHold(Model):
 
 
 class HoldWhile(Model):
-    """Conditions that hold a replay. While it is held, it writes nothing and has no open transaction."""
+    """Conditions that pause a replay. While it is paused, it writes nothing and has no open transaction."""
 
     model_config = rules(
         cel(
@@ -59,11 +68,17 @@ class HoldWhile(Model):
 
     consumer_group: LagHold | None = Field(
         default=None,
-        description="A consumer group that has to keep up. Workers read its lag every two seconds, and pause while they can't read it.",
+        description=(
+            "A consumer group that must keep up with the replay. Workers check its lag every two seconds, and also "
+            "pause if they can't read the lag."
+        ),
     )
     throttled: bool = Field(
         default=False,
-        description="Pause all writes while any broker of the target throttles the replay for exceeding a quota. Without this, only writes to that broker wait.",
+        description=(
+            "If true, all writes pause while any broker of the target throttles the replay for exceeding a quota. "
+            "Otherwise, only writes to that broker wait."
+        ),
     )
 
     def __str__(self) -> str:
@@ -72,32 +87,38 @@ class HoldWhile(Model):
             group = self.consumer_group
             conditions.append(f"group {group.group} is more than {group.lag_above:,} records behind")
         if self.throttled:
-            conditions.append("brokers throttle it")
-        return f"it holds while {' or '.join(conditions)}"
+            conditions.append("brokers throttle the replay")
+        return f"pausing while {' or '.join(conditions)}"
 
 
 class Original(Model):
-    """The rhythm in which records came."""
+    """Replays records with their original timing."""
 
     factor: float = Field(
         default=1.0,
         ge=0.01,
         le=100_000,
-        description="Speed, as a multiple of the original speed: with 2, the records of ten minutes are replayed in five.",
+        description=(
+            "Speed as a multiple of the original speed. For example, with 2, ten minutes of records are replayed in "
+            "five minutes."
+        ),
     )
     longest_gap_seconds: int | None = Field(
         default=None,
         ge=1,
-        description="Longest interval between two records. Longer intervals are shortened to this many seconds, so all later records are written earlier. Default: no limit, however far apart the timestamps are.",
+        description=(
+            "Maximum time to wait between two records, in seconds. Longer gaps are shortened to this time, so all "
+            "later records are written earlier. Default: no limit, however far apart the timestamps are."
+        ),
     )
 
     def __str__(self) -> str:
-        gap = f", no gap longer than {self.longest_gap_seconds:,} s" if self.longest_gap_seconds else ""
-        return f"in the rhythm of timestamps, {self.factor:g} times as fast{gap}"
+        gap = f", with no gap longer than {self.longest_gap_seconds:,} s" if self.longest_gap_seconds else ""
+        return f"{self.factor:g} times the original speed, based on record timestamps{gap}"
 
 
 class Pace(Model):
-    """Limits of a whole replay, shared out among its workers by how much each has to copy."""
+    """Speed limits for the whole replay. They are divided among the workers by how much each has to copy."""
 
     model_config = rules(
         cel(
@@ -110,26 +131,46 @@ class Pace(Model):
     records_per_second: int | None = Field(
         default=None,
         ge=1,
-        description="Highest number of records written to the target in a second. Batches are split, so that a transaction has the records of half a second at most. A `read_committed` consumer gets at most three times this number in any second, and 12 times in any ten seconds. With several workers, that needs a limit of at least 4 for each.",
+        description=(
+            "Maximum number of records per second written to the target. Batches are split, so that one transaction "
+            "contains at most half a second's worth of records. A `read_committed` consumer receives at most three "
+            "times this number in any second, and 12 times in any ten seconds. With several workers, these bounds "
+            "require a limit of at least 4 per worker."
+        ),
     )
     bytes_per_second: int | None = Field(
         default=None,
         ge=1024,
-        description="Highest number of bytes written to the target in a second, counted in compressed record batches. Batches are split as for `recordsPerSecond`. A record that is too large for that is written alone, and the worker then waits for as long as its size takes. If the replay has its own user in Kafka, that user gets a quota (`producer_byte_rate`, 10 % above this limit), so that no broker accepts more, whatever the workers do. The quota is removed at the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is never lower than 4 MiB in 20 s for each worker, because workers write that much in one transaction until they learn of a new limit.",
+        description=(
+            "Maximum number of bytes per second written to the target, measured in compressed record batches. Batches "
+            "are split as for `recordsPerSecond`. A record that is too large for one transaction's share is written "
+            "alone, and the worker then waits long enough to stay within the limit. If the replay has its own Kafka "
+            "user, Sluice also sets a quota for that user (`producer_byte_rate`, 10% above this limit), so that the "
+            "brokers enforce the limit too. The quota is removed when the replay finishes. With `ByKey`, a Redrive or "
+            "`onInvalid: DeadLetter`, the quota is at least 4 MiB per 20 s for each worker, because workers write that "
+            "much in one transaction until they receive a new limit."
+        ),
     )
     original: Original | None = Field(
         default=None,
-        description="Write the records of each partition at the intervals of their timestamps, beginning with the partition's first record in the range. If other limits delay records, the replay makes up for at most one second of the delay.",
+        description=(
+            "Writes the records of each partition with the same gaps as between their timestamps, starting with the "
+            "partition's first record in the range. If other limits delay records, the replay makes up for at most one "
+            "second of the delay."
+        ),
     )
     hold_while: HoldWhile | None = Field(
         default=None,
-        description="Conditions under which the replay pauses: while consumers are behind, or while brokers throttle it.",
+        description=(
+            "Conditions under which the replay pauses: while consumers are behind, or while brokers throttle the "
+            "replay."
+        ),
     )
 
     def __str__(self) -> str:
         limits = [
-            f"{limit:,} {unit}/s"
-            for limit, unit in ((self.records_per_second, "records"), (self.bytes_per_second, "bytes"))
+            f"{limit:,} {unit if limit == 1 else unit + 's'}/s"
+            for limit, unit in ((self.records_per_second, "record"), (self.bytes_per_second, "byte"))
             if limit is not None
         ]
         parts = [f"at most {' and '.join(limits)}"] if limits else []
@@ -139,4 +180,4 @@ class Pace(Model):
 
 def in_words(pace: Pace | None) -> str:
     """The rate limit of a replay, in words. ``pace`` is None if the user has set none."""
-    return str(pace) if pace else "as fast as brokers take it"
+    return str(pace) if pace else "no rate limit"

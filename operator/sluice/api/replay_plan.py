@@ -13,32 +13,42 @@ Place = tuple[str, int]
 
 
 class SchemaMapping(Model):
-    """A version of the source's schema, and the schema that its records name in the target."""
+    """A version of the source's schema, and the schema that its records use in the target."""
 
     key: bool = Field(
-        default=False, description="Whether it is a version of the keys' schema.", json_schema_extra=omit_default()
+        default=False, description="Whether this is a version of the key schema.", json_schema_extra=omit_default()
     )
     version: int = Field(description="Number of the version.")
-    from_id: int | None = Field(default=None, description="Its schema id in the source.")
-    from_guid: str | None = Field(default=None, description="Its GUID in the source.")
+    from_id: int | None = Field(default=None, description="Schema id in the source.")
+    from_guid: str | None = Field(default=None, description="GUID in the source.")
     to_id: int | None = Field(default=None, description="Schema id in the target.")
     to_guid: str | None = Field(default=None, description="GUID in the target.")
     by: VersionConversion = Field(
-        description="`Id`: only the id changes. `Rules`: values are converted by the format's rules. `Expression`: by an entry of `target.migrations`. `Invalid`: the target doesn't have this schema, so its records are invalid."
+        description=(
+            "How values are converted. With `Id`, only the schema id changes. `Rules` uses the format's own rules, and "
+            "`Expression` uses an entry of `target.migrations`. `Invalid` means that the target doesn't have this "
+            "schema, so its records are invalid."
+        )
     )
     dropped_fields: list[str] | None = Field(
         default=None,
-        description="Fields of this version that consumers of the target won't see: the target's schema lacks them, or the expression doesn't read them.",
+        description=(
+            "Fields of this version that consumers of the target won't see, because the target's schema doesn't "
+            "include them or the expression doesn't read them."
+        ),
     )
     defaulted_fields: list[str] | None = Field(
-        default=None, description="Fields of the target's schema that get their default, or stay unset."
+        default=None, description="Fields of the target's schema that are set to their default, or remain unset."
     )
     notes: list[str] | None = Field(
-        default=None, description="Other changes of values, and values that can't be converted."
+        default=None, description="Other changes to values, and values that can't be converted."
     )
     unlisted: int | None = Field(
         default=None,
-        description="Number of further entries of these three lists, for which the plan has no room. `notes` is cut first, and `droppedFields` last.",
+        description=(
+            "Number of entries omitted from `notes`, `defaultedFields` and `droppedFields` to keep the plan small. "
+            "`notes` is shortened first, and `droppedFields` last."
+        ),
     )
 
 
@@ -53,18 +63,26 @@ class TopicPlan(Model):
     schema_hash: str | None = Field(default=None, description="With `validation`: hash of the target's schema.")
     source_schema_hash: str | None = Field(
         default=None,
-        description="Hash of the schema with which the source's values are read. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`.",
+        description=(
+            "Hash of the schema with which the source's values are read. Present only with `select.value`, "
+            "`skipPresent.by: Field` or `target.schema`."
+        ),
     )
     target_schema_hash: str | None = Field(
         default=None,
-        description="With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target's values are read or written.",
+        description=(
+            "With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target's values are "
+            "read or written."
+        ),
     )
     schema_map: list[SchemaMapping] | None = Field(
-        default=None, description="With `target.schema: Translate` or `Migrate`: what becomes of each version."
+        default=None, description="With `target.schema: Translate` or `Migrate`: how each schema version is converted."
     )
     target_partitions: int | None = Field(
         default=None,
-        description="With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed.",
+        description=(
+            "With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed."
+        ),
     )
     residency: list[str] | None = Field(
         default=None, description="Regions in which the topic's records must stay, as set in the source's Topic."
@@ -72,26 +90,38 @@ class TopicPlan(Model):
 
 
 class PartitionRange(Model):
-    """The frozen range of one partition."""
+    """The planned range of one partition."""
 
     topic: str | None = Field(default=None, description="Topic of the partition, if the replay has several (`topics`).")
     partition: int = Field(description="Partition.")
     start: int = Field(description="First offset.")
     end: int = Field(description="First offset that isn't replayed.")
     shard: int = Field(
-        description="Number of the worker that copies this partition, unless `plan.sharing` assigns it to another worker."
+        description=(
+            "Number of the worker that copies this partition, unless `plan.sharing` assigns it to another worker."
+        )
     )
     from_time: Timestamp | None = Field(
         default=None,
-        description="Start time for this partition: earlier records are left out. Present only if the partitions have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.fromTime`.",
+        description=(
+            "Start time for this partition; earlier records are skipped. Present only if the partitions have different "
+            "start or end times, or if `source.range.overrides` is set. Otherwise see `plan.fromTime`."
+        ),
     )
     to_time: Timestamp | None = Field(
         default=None,
-        description="End time for this partition: records at or after it are left out. Present only if the partitions have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.toTime`.",
+        description=(
+            "End time for this partition; records at or after it are skipped. Present only if the partitions have "
+            "different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.toTime`."
+        ),
     )
     unread_from: int | None = Field(
         default=None,
-        description="For a range that ends at a time: first offset that the replay doesn't read, because all records that Sluice sampled from there on are later than the range. Missing if no record of the range can come after the offset in `end`. To read the whole partition, set `source.range.readToEnd`.",
+        description=(
+            "For a range that ends at a time, the offset at which the replay stops reading, because all records that "
+            "Sluice sampled after it are later than the range. Omitted if no record of the range can come after the "
+            "offset in `end`. To read the whole partition, set `source.range.readToEnd`."
+        ),
     )
 
     @property
@@ -101,21 +131,26 @@ class PartitionRange(Model):
 
 
 class Sharing(Model):
-    """Assignment of partitions to workers after `spec.parallelism` was changed midway."""
+    """Assignment of partitions to workers after `spec.parallelism` was changed during the replay."""
 
     epoch: int = Field(
-        description="How often partitions were reassigned to workers. Results of workers with an earlier assignment "
-        "don't count."
+        description=(
+            "Number of times that partitions were reassigned to workers. Results from workers with an earlier "
+            "assignment are ignored."
+        )
     )
-    parallelism: int = Field(description="`spec.parallelism` of this assignment.")
+    parallelism: int = Field(description="The value of `spec.parallelism` for this assignment.")
     shards: list[int] = Field(description="Worker of each partition, in the order of `partitions`.")
     left: list[int] = Field(
         default_factory=list,
-        description="Offsets that each worker had left to copy when the partitions were reassigned. `pace` is divided among the workers in this proportion.",
+        description=(
+            "Offsets that each worker had left to copy when the partitions were reassigned. `pace` is divided among "
+            "the workers in this proportion."
+        ),
     )
     producers: int = Field(
         default=0,
-        description="Highest number of workers so far. Each of them may have left a transaction open.",
+        description="Highest number of workers so far. Each of those workers may have left a transaction open.",
     )
 
 
@@ -127,10 +162,10 @@ class PlannedArchive(Model):
 
 
 class ReplayPlan(Model):
-    """The frozen plan: the boundary between historical and live data."""
+    """The plan of a replay, which fixes its range. Records that arrive later aren't copied."""
 
     hash: str = Field(description="Hash of this plan.")
-    planned_at: Timestamp = Field(description="When the range was frozen.")
+    planned_at: Timestamp = Field(description="When the plan was made.")
     source_topic_id: str = Field(description="Kafka's id of the source topic; empty if the plan has `topics`.")
     target_topic_id: str = Field(
         description="Kafka's id of the target topic; empty if the plan has `topics` or `destinations`."
@@ -140,46 +175,68 @@ class ReplayPlan(Model):
     destinations: list[Destination] | None = Field(
         default=None, description="With `mode: Redrive`: where the dead letters of each topic go."
     )
-    from_time: Timestamp | None = Field(default=None, description="Records before this time are left out.")
-    to_time: Timestamp | None = Field(default=None, description="Records at or after this time are left out.")
+    from_time: Timestamp | None = Field(default=None, description="Records before this time are skipped.")
+    to_time: Timestamp | None = Field(default=None, description="Records at or after this time are skipped.")
     schema_hash: str | None = Field(
         default=None,
-        description="With `validation`: hash of the target's schema, which is frozen with the plan. For a Redrive, the hash covers the schemas of all its targets.",
+        description=(
+            "With `validation`: hash of the target's schema when the plan was made. For a Redrive, the hash covers the "
+            "schemas of all its targets."
+        ),
     )
     source_schema_hash: str | None = Field(
         default=None,
-        description="Hash of the schema with which the source's values are read. The schema is frozen with the plan, with all its versions. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`, and only if values can't be read as plain JSON.",
+        description=(
+            "Hash of the schema with which the source's values are read, including all its versions, as it was when "
+            "the plan was made. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`, and only "
+            "if values can't be read as plain JSON."
+        ),
     )
     target_schema_hash: str | None = Field(
         default=None,
-        description="With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target's values are read or written.",
+        description=(
+            "With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target's values are "
+            "read or written."
+        ),
     )
     schema_map: list[SchemaMapping] | None = Field(
-        default=None, description="With `target.schema: Translate` or `Migrate`: what becomes of each version."
+        default=None, description="With `target.schema: Translate` or `Migrate`: how each schema version is converted."
     )
     dead_letter_topic_id: str | None = Field(
         default=None, description="With `onInvalid: DeadLetter`: Kafka's id of the dead-letter topic."
     )
     offsets: int = Field(description="Number of offsets in the range. The number of records can be lower.")
-    partitions: list[PartitionRange] = Field(default_factory=list, description="Range by partition.")
+    partitions: list[PartitionRange] = Field(default_factory=list, description="The range of each partition.")
     sharing: Sharing | None = Field(
         default=None,
-        description="Assignment of partitions to workers, if `spec.parallelism` was changed during the replay. The plan's hash doesn't cover this field.",
+        description=(
+            "Assignment of partitions to workers, if `spec.parallelism` was changed during the replay. The plan's hash "
+            "doesn't cover this field."
+        ),
     )
     residency: list[str] | None = Field(
         default=None, description="Regions in which the records must stay, as set in the sources' Topics."
     )
     target_partitions: int | None = Field(
         default=None,
-        description="With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed.",
+        description=(
+            "With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed."
+        ),
     )
     partitioners: dict[str, Partitioner] | None = Field(
         default=None,
-        description="With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of the targets' Topics, by topic. Others use `Murmur2`.",
+        description=(
+            "With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of each target's Topic object. "
+            "Targets that aren't listed use `Murmur2`."
+        ),
     )
     expression_rules: int | None = Field(
         default=None,
-        description="With `select.value` or `target.schema: Migrate`: version of the rules by which workers evaluate expressions and migrate values. It is set when the replay begins, and missing if a release before 0.4.0 began it. The plan's hash doesn't cover this field.",
+        description=(
+            "With `select.value` or `target.schema: Migrate`: version of the rules that workers use to evaluate "
+            "expressions and migrate values. It is set when the replay starts, and omitted if a release before 0.4.0 "
+            "started the replay. The plan's hash doesn't cover this field."
+        ),
     )
     warnings: list[str] = Field(default_factory=list, description="Warnings to read before the replay runs.")
 

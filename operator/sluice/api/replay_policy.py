@@ -8,11 +8,11 @@ from sluice.api.base import Model
 
 
 class ReplayPolicy(Model):
-    """Requirements that replays must meet before they begin."""
+    """Requirements that replays must meet before they start."""
 
     approvals: int = Field(
         default=0,
         ge=0,
         le=2,
-        description="How many people, other than the one who made the ReplayJob, have to approve its plan.",
+        description="Number of people, other than the creator of the ReplayJob, who must approve its plan.",
     )

@@ -10,20 +10,23 @@ from sluice.api.replay_validation import InvalidRecord
 
 
 class ReplayOutage(Model):
-    """A time in which nothing moves, and not by anybody's wish."""
+    """A period in which errors prevent the replay from making progress."""
 
     since: Timestamp = Field(description="When the outage began.")
     reason: str = Field(
-        description="Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if Kafka answers."
+        description="Reason of the `Ready` condition: `KafkaUnreachable`, or `Running` if Kafka responds."
     )
     message: str = Field(description="The latest error.")
 
 
 class ProblemRecords(Model):
-    """The records that give the expression in `select.value` the same kind of problem, and one example."""
+    """The number of records for which the expression in `select.value` has one kind of problem, with an example."""
 
     cause: ExpressionProblem = Field(
-        description="With `DifferentTypes`, the expression has a result, but has compared values of different types, which are never equal. With the other causes, it can't be evaluated."
+        description=(
+            "The kind of problem. `DifferentTypes` means that the expression returned a result, but compared values of "
+            "different types, which are never equal. All other causes mean that it can't be evaluated."
+        )
     )
     records: int = Field(description="Number of records.")
     topic: str | None = Field(
@@ -31,7 +34,7 @@ class ProblemRecords(Model):
     )
     partition: int = Field(description="Partition of the example.")
     offset: int = Field(description="Offset of the example.")
-    reason: str = Field(description="The problem of the example. It doesn't quote the record.")
+    reason: str = Field(description="What went wrong for the example record. The record's contents aren't included.")
 
 
 class ReplayProgress(Model):
@@ -41,64 +44,94 @@ class ReplayProgress(Model):
     percent: int = Field(ge=0, le=100, description="Percentage of the range's offsets that the replay has processed.")
     records: int = Field(description="Records written to the target.")
     bytes: int = Field(description="Bytes of record batches written to the target.")
-    filtered: int = Field(default=0, description="Records that `select` or `excludeReplayed` left out.")
+    filtered: int = Field(default=0, description="Records that `select` or `excludeReplayed` filtered out.")
     unevaluated: int = Field(
         default=0,
-        description="Records for which the expression in `select.value` can't be evaluated. With `onError: Exclude`, they are also counted in `filtered`.",
+        description=(
+            "Records for which the expression in `select.value` can't be evaluated. With `onError: Exclude`, they are "
+            "also counted in `filtered`."
+        ),
     )
     expression_problems: list[ProblemRecords] | None = Field(
         default=None,
-        description="The records of `unevaluated` by cause, and those in which the expression has compared different types. `kubectl sluice replay report` prints the command that lists the unevaluated ones.",
+        description=(
+            "The records in `unevaluated` by cause, and the records for which the expression compared different types. "
+            "`kubectl sluice replay report` prints a command that lists the unevaluated records."
+        ),
     )
     superseded: int = Field(
         default=0,
-        description="Records that `ordering: SkipSuperseded` left out, because the target has newer records with their keys.",
+        description=(
+            "Records that `ordering: SkipSuperseded` skipped, because the target contains newer records with the same "
+            "keys."
+        ),
     )
     present: int = Field(
         default=0,
-        description="Records that `skipPresent` left out, because the target has them already. In a Redrive: dead letters of share groups that stand for the same record as a later one.",
+        description=(
+            "Records that `skipPresent` skipped, because they are already in the target. In a Redrive, share group "
+            "dead letters that refer to the same record as a later dead letter."
+        ),
     )
-    invalid: int = Field(default=0, description="Records that are invalid, and were left out (`validation`).")
+    invalid: int = Field(default=0, description="Records that failed `validation`, and weren't copied to the target.")
     exhausted: int = Field(
         default=0,
-        description="Dead letters that weren't sent back, because they were replayed `maxReplays` times already.",
+        description="Dead letters that weren't sent back, because they had already been replayed `maxReplays` times.",
     )
     unroutable: int = Field(
         default=0,
-        description="Dead letters that weren't sent back, because their headers don't name an allowed origin.",
+        description="Dead letters that weren't sent back, because their headers don't refer to an allowed origin.",
     )
     unresolvable: int = Field(
         default=0,
-        description="Dead letters of share groups that weren't sent back, because the records that they point to no longer exist.",
+        description=(
+            "Dead letters of share groups that weren't sent back, because the records that they point to no longer "
+            "exist."
+        ),
     )
     copies: int = Field(
         default=0,
-        description="Of `records`: dead letters of share groups that were sent without the original's headers and timestamp. The original no longer exists, and Kafka's copy has only key and value.",
+        description=(
+            "Share group dead letters that were sent without the original record's headers and timestamp, because the "
+            "original no longer exists and Kafka's copy has only key and value. They are also counted in `records`."
+        ),
     )
     expired: int = Field(
         default=0,
-        description="Offsets whose records the source's retention deleted before they were copied (`source.onExpired: Skip`).",
+        description=(
+            "Offsets whose records the source's retention deleted before they were copied (`source.onExpired: Skip`)."
+        ),
     )
     checksum: int = Field(
         default=0,
-        description="Sum of the CRC-32C of all record batches written. The target's log has the same checksums "
-        "(`kafka-dump-log.sh` shows them), unless its brokers recompress.",
+        description=(
+            "Sum of the CRC-32C checksums of all record batches written. The target's log contains the same checksums "
+            "(`kafka-dump-log.sh` shows them), unless its brokers recompress the batches."
+        ),
     )
     invalid_records: list[InvalidRecord] = Field(
         default_factory=list,
         max_length=10,
-        description="Examples of records that are invalid, or that can't be sent back: the first ones of their partitions.",
+        description=(
+            "Examples of records that are invalid or can't be sent back. The examples are the first such records in "
+            "their partitions."
+        ),
     )
     records_per_second: int = Field(description="Records per second since the last progress report.")
-    seconds_left: int | None = Field(default=None, description="Estimated time to completion.")
+    seconds_left: int | None = Field(
+        default=None, description="Estimated number of seconds until the replay completes."
+    )
     holding: str | None = Field(
         default=None,
-        description="What the workers wait for before they write more (`pace.holdWhile`); missing if they don't wait.",
+        description="Why the workers are paused by `pace.holdWhile`. Omitted if they aren't paused.",
     )
     outage: ReplayOutage | None = Field(
-        default=None, description="Outage of Kafka that the replay waits for. It doesn't count towards `backoffLimit`."
+        default=None, description="A Kafka outage that is blocking the replay. It doesn't count toward `backoffLimit`."
     )
     positions: list[int] = Field(
         default_factory=list,
-        description="Committed position in each partition, in the order of `plan.partitions`. If Sluice later finds a lower position in Kafka, the committed one was lost, and the replay fails.",
+        description=(
+            "The offset that the replay has reached in each source partition, in the order of `plan.partitions`. If "
+            "Sluice later finds a lower position in Kafka, the committed position was lost, and the replay fails."
+        ),
     )

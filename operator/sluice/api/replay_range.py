@@ -20,15 +20,19 @@ _ONE_BOUND_MESSAGE: Final = "set exactly one of offset, time, at, ago, snapshot 
 
 ORDERED: Final = (
     cel(
-        "!has(self.from) || !has(self.to) || !has(self.from.offset) || !has(self.to.offset) || self.from.offset <= self.to.offset",
+        "!has(self.from) || !has(self.to) || !has(self.from.offset) || !has(self.to.offset) || self.from.offset <= "
+        "self.to.offset",
         "the range ends before it starts: to.offset is below from.offset",
     ),
     cel(
-        "!has(self.from) || !has(self.to) || !has(self.from.time) || !has(self.to.time) || timestamp(self.from.time) <= timestamp(self.to.time)",
+        "!has(self.from) || !has(self.to) || !has(self.from.time) || !has(self.to.time) || timestamp(self.from.time) "
+        "<= timestamp(self.to.time)",
         "the range ends before it starts: to.time is before from.time",
     ),
     cel(
-        f"!has(self.from) || !has(self.to) || !has(self.from.ago) || !has(self.to.ago) || !{is_duration_in_cel('self.from.ago')} || !{is_duration_in_cel('self.to.ago')} || {length_in_cel('self.from.ago')} >= {length_in_cel('self.to.ago')}",
+        "!has(self.from) || !has(self.to) || !has(self.from.ago) || !has(self.to.ago) || "
+        f"!{is_duration_in_cel('self.from.ago')} || !{is_duration_in_cel('self.to.ago')} || "
+        f"{length_in_cel('self.from.ago')} >= {length_in_cel('self.to.ago')}",
         "the range ends before it starts: to.ago is longer than from.ago",
     ),
 )
@@ -68,23 +72,35 @@ class Start(Model):
         default=None, ge=0, description="First offset, in every partition to which this applies."
     )
     time: Timestamp | None = Field(
-        default=None, description="Start time: the range has records whose timestamp is at or after it."
+        default=None, description="Start time. The range includes records with a timestamp at or after this time."
     )
     at: From | None = Field(
         default=None,
-        description="`Earliest`: the first record that the partition still has. `Waiting`, only with `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in Kafka.",
+        description=(
+            "`Earliest` is the oldest record that is still in the partition. `Waiting`, which requires `mode: "
+            "Redrive`, is the first dead letter that no Redrive has read, according to Sluice's ledger topic."
+        ),
     )
     ago: Ago | None = Field(
         default=None,
-        description="Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose timestamps are at most this old when the plan is made. The plan records the resulting time.",
+        description=(
+            "Start time as an age, such as `7d`, `6h` or `1h30m`. The range includes records that are at most this old "
+            "when the plan is made. The plan records the resulting time."
+        ),
     )
     snapshot: SnapshotName | None = Field(
         default=None,
-        description="Start at the positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists their names.",
+        description=(
+            "Starts at the offsets in a snapshot in this namespace. `kubectl sluice group snapshots` lists the "
+            "snapshots."
+        ),
     )
     snapshot_at: GroupSnapshotAt | None = Field(
         default=None,
-        description="Start at the positions that a group had at a given time, taken from its newest snapshot at or before that time.",
+        description=(
+            "Starts at the offsets that a group had at a given time, taken from its newest snapshot at or before that "
+            "time."
+        ),
     )
 
 
@@ -97,25 +113,30 @@ class End(Model):
         default=None, ge=0, description="First offset that isn't replayed, in every partition to which this applies."
     )
     time: Timestamp | None = Field(
-        default=None, description="End time: the range has records whose timestamp is before it."
+        default=None, description="End time. The range includes records with a timestamp before this time."
     )
-    at: To | None = Field(default=None, description="`Latest`: the last stable offset when the job is planned.")
+    at: To | None = Field(default=None, description="`Latest` is the last stable offset when the plan is made.")
     ago: Ago | None = Field(
         default=None,
-        description="End time as an age: the range has records whose timestamps are older than this when the plan is made.",
+        description="End time as an age. The range includes records that are older than this when the plan is made.",
     )
     snapshot: SnapshotName | None = Field(
         default=None,
-        description="End at the positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists their names.",
+        description=(
+            "Ends at the offsets in a snapshot in this namespace. `kubectl sluice group snapshots` lists the snapshots."
+        ),
     )
     snapshot_at: GroupSnapshotAt | None = Field(
         default=None,
-        description="End at the positions that a group had at a given time, taken from its newest snapshot at or before that time.",
+        description=(
+            "Ends at the offsets that a group had at a given time, taken from its newest snapshot at or before that "
+            "time."
+        ),
     )
 
 
 class RangeOverride(Model):
-    """Another range for one partition."""
+    """A different range for one partition."""
 
     model_config = rules(
         cel("has(self.from) || has(self.to)", "an override is empty: set from or to in it, or remove it"),
@@ -130,28 +151,40 @@ class RangeOverride(Model):
 
 
 class Range(Model):
-    """The range to replay. Sluice resolves it to offsets and freezes them in the status before the replay begins."""
+    """The range to replay. Sluice converts it to fixed offsets in the status before the replay starts."""
 
     model_config = rules(*ORDERED)
 
     from_: Start = Field(alias="from", default=Start(at=From.EARLIEST), description="Start (inclusive).")
     to: End = Field(default=End(at=To.LATEST), description="End (exclusive).")
     partitions: list[Annotated[int, Field(ge=0)]] = Field(
-        default_factory=list, max_length=10_000, description="Partitions; all if empty."
+        default_factory=list, max_length=10_000, description="Partitions to replay. Default: all partitions."
     )
     overrides: list[RangeOverride] = Field(
         default_factory=list,
         max_length=1000,
-        description="Partitions with another start or end. If `partitions` is set, it has to contain them.",
+        description=(
+            "A different start or end for individual partitions. If `partitions` is set, it must include these "
+            "partitions."
+        ),
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["partition"]},
     )
     lateness_seconds: int = Field(
         default=3600,
         ge=0,
-        description="For a range that ends at a time: how far past that time Sluice keeps reading, in seconds, because records needn't be in order of time. Sluice reads each partition at least up to the first record that is this much later than the end. Records outside the range are left out.",
+        description=(
+            "For a range that ends at a time, how many seconds past the end Sluice keeps reading, to catch records "
+            "that arrived late. Sluice reads each partition at least up to the first record that is this much later "
+            "than the end. Records outside the range aren't copied."
+        ),
     )
     read_to_end: bool = Field(
         default=False,
         json_schema_extra=omit_default(),
-        description="Only for ranges that end at a time. If true, Sluice reads each partition to its end (the last stable offset when the job is planned), and leaves out what is outside the range. If false, Sluice stops reading a partition where it finds only records that are later than the range. `unreadFrom` in `status.plan.partitions` is then the first offset that it doesn't read.",
+        description=(
+            "Applies only to a range that ends at a time. If true, Sluice reads each partition to its end (the last "
+            "stable offset when the plan is made), and copies only the records in the range. If false, Sluice stops "
+            "reading a partition once it finds only records that are later than the range. `unreadFrom` in "
+            "`status.plan.partitions` is then the offset at which it stops."
+        ),
     )

@@ -35,7 +35,7 @@ class RedriveTopic(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"redrive.topics.origin {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic that records come from, as in their headers.",
+        description="Name in Kafka of the topic that the records came from, as it appears in their headers.",
     )
     target: str | None = Field(
         default=None,
@@ -56,23 +56,50 @@ class Redrive(Model):
     """Sends dead letters back."""
 
     format: DeadLetterFormat = Field(
-        description="Format of the headers that name the topic which a dead letter comes from. `Connect` (Kafka Connect with `errors.deadletterqueue.context.headers.enable`): `__connect.errors.topic` and `.partition`. `Spring` (Spring for Apache Kafka): `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic` and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice` (replays with `validation.onInvalid: DeadLetter`): `sluice-dead-letter-source`. `ShareGroup` (Kafka's share groups, KIP-1191): `__dlq.errors.topic`, `.partition` and `.offset`. In this format, a record with neither key nor value is a pointer, and the replay sends the record that it points to. `SmallRye` (Quarkus): `dead-letter-topic` and `-partition`, or `delayed-retry-topic` and `-partition`. If a header occurs more than once, Sluice uses the oldest: that is the first one, or with `SmallRye` the last one. All headers of the format are removed from the records that are sent, unless `headers.rename` renames them.",
+        description=(
+            "Format of the headers that identify the topic which a dead letter came from. `Connect` (Kafka Connect "
+            "with `errors.deadletterqueue.context.headers.enable`) uses `__connect.errors.topic` and `.partition`. "
+            "`Spring` (Spring for Apache Kafka) uses `kafka_dlt-original-topic` and `-partition`, or "
+            "`kafka_original-topic` and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice` (replays "
+            "with `validation.onInvalid: DeadLetter`) uses `sluice-dead-letter-source`. `ShareGroup` (Kafka's share "
+            "groups, KIP-1191) uses `__dlq.errors.topic`, `.partition` and `.offset`. In that format, a record without "
+            "key and value is a pointer, and the replay sends the record that it points to. `SmallRye` (Quarkus) uses "
+            "`dead-letter-topic` and `-partition`, or `delayed-retry-topic` and `-partition`. If a header occurs more "
+            "than once, Sluice uses the oldest, which is the first one, or with `SmallRye` the last one. All headers "
+            "of the format are removed from the records that are sent, unless `headers.rename` renames them."
+        ),
     )
     topics: list[RedriveTopic] = Field(
         min_length=1,
         max_length=100,
-        description="The topics that records may come from, and where they are sent. A record goes to the partition of its key if the target's Topic declares `Murmur2`, `CRC32` or `FNV1a` in `spec.partitioner`. Otherwise it keeps its partition number, unless the target is partitioned differently from the origin: then `Murmur2` places the key, or with `Custom` the record is unroutable. The job's credentials are valid for these topics only.",
+        description=(
+            "The topics that records may come from, and where they are sent. A record goes to the partition of its key "
+            "if the target's Topic sets `spec.partitioner` to `Murmur2`, `CRC32` or `FNV1a`. Otherwise the record "
+            "keeps its partition number, unless the target is partitioned differently from the origin. In that case, "
+            "`Murmur2` chooses the partition, or with `Custom` the record is unroutable. The replay's credentials are "
+            "valid only for these topics."
+        ),
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["origin"]},
     )
     max_replays: int = Field(
         default=3,
         ge=1,
         le=1000,
-        description="Highest number of times that a record is replayed, counted in its header `sluice-replay-count`, which each replay with `provenance: Headers` raises. A record that has reached this number isn't sent again, which prevents endless loops. It is counted in `status.progress.exhausted`, and remains in the dead-letter topic.",
+        description=(
+            "Maximum number of times that a record is replayed, which prevents endless loops. The count is kept in the "
+            "header `sluice-replay-count`, which each replay with `provenance: Headers` increases. A record that has "
+            "reached the limit isn't sent again. It remains in the dead-letter topic, and is counted in "
+            "`status.progress.exhausted`."
+        ),
     )
     on_unroutable: OnUnroutable = Field(
         default=OnUnroutable.FAIL,
-        description="What happens to a record whose headers don't name the topic it comes from, or name one that isn't in `topics`. `Fail`: the replay fails, and the record isn't sent; records that were committed before it stay in their targets. `Skip`: the record is counted (`status.progress.unroutable`) and shown (`status.progress.invalidRecords`), and remains in the dead-letter topic.",
+        description=(
+            "What happens to a record whose headers don't identify its original topic, or refer to a topic that isn't "
+            "in `topics`. With `Fail`, the replay fails at that record, and records that were already sent remain in "
+            "their targets. With `Skip`, the record remains in the dead-letter topic, and is counted in "
+            "`status.progress.unroutable` and shown in `status.progress.invalidRecords`."
+        ),
     )
 
     @property
@@ -87,16 +114,25 @@ class Destination(Model):
     origin: str = Field(description="The topic that the dead letters come from.")
     origin_id: str | None = Field(
         default=None,
-        description="With `format: ShareGroup`: Kafka's id of the topic in `origin`. Dead letters without key and value point to records of that topic.",
+        description=(
+            "With `format: ShareGroup`: Kafka's id of the topic in `origin`. Dead letters without key and value point "
+            "to records of that topic."
+        ),
     )
     restored_at: Timestamp | None = Field(
         default=None,
-        description="With `format: ShareGroup`: when the cluster was restored from an archive. Earlier dead letters point to the offsets that `origin` had before, so they count as unresolvable.",
+        description=(
+            "With `format: ShareGroup`: when the cluster was restored from an archive. Earlier dead letters point to "
+            "offsets from before the restore, so they count as unresolvable."
+        ),
     )
     target: str = Field(description="The topic that the dead letters are sent to.")
     target_id: str = Field(description="Kafka's id of the target topic.")
     partitions: int = Field(description="Number of partitions of the target topic.")
     by_key: bool | None = Field(
         default=None,
-        description="Whether records go to the partitions of their keys. Otherwise they keep the partition numbers that they had in `origin`, where the target has those partitions.",
+        description=(
+            "Whether each record's partition is chosen by its key. Otherwise a record keeps the partition number that "
+            "it had in `origin`, if the target has that partition."
+        ),
     )

@@ -26,7 +26,7 @@ class Edge(StrEnum):
 
 
 class RewindTo(Model):
-    """Target of the positions. A target outside a partition's offsets is clamped to the nearer end."""
+    """Where the group is moved to. If that offset doesn't exist in a partition, the nearest existing one is used."""
 
     model_config = rules(
         cel(
@@ -39,25 +39,39 @@ class RewindTo(Model):
     offset: int | None = Field(default=None, ge=0, description="Offset to move to, in every partition.")
     time: Timestamp | None = Field(
         default=None,
-        description="The first record whose timestamp is at or after this time; the partition's end if there is no such record.",
+        description=(
+            "Moves to the first record with a timestamp at or after this time, or to the end of the partition if there "
+            "is no such record."
+        ),
     )
     at: Edge | None = Field(
         default=None,
-        description="`Earliest`: the first record that the partition still has. `Latest`: the last stable offset.",
+        description=(
+            "`Earliest` is the oldest record that is still in the partition. `Latest` is the last stable offset."
+        ),
     )
     shift: int | None = Field(
         default=None,
-        description="Number of offsets by which positions are moved: forward, or backward if it is negative.",
+        description=(
+            "Number of offsets to move by in each partition. A positive number moves forward, and a negative number "
+            "moves back."
+        ),
     )
     snapshot: str | None = Field(
         default=None,
         min_length=1,
         max_length=320,
-        description="The positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists their names.",
+        description=(
+            "Moves to the offsets in a snapshot in this namespace. `kubectl sluice group snapshots` lists the "
+            "snapshots."
+        ),
     )
     snapshot_at: SnapshotAt | None = Field(
         default=None,
-        description="The positions that the group had at a given time, taken from its newest snapshot at or before that time.",
+        description=(
+            "Moves to the offsets that the group had at a given time, taken from its newest snapshot at or before that "
+            "time."
+        ),
     )
 
 
@@ -72,12 +86,14 @@ class RewindTopic(Model):
         description="Name of the topic in Kafka.",
     )
     partitions: list[Annotated[int, Field(ge=0)]] = Field(
-        default_factory=list, max_length=1000, description="Partitions. Default: all in which the group has a position."
+        default_factory=list,
+        max_length=1000,
+        description="Partitions to move. Default: all partitions in which the group has a committed offset.",
     )
 
 
 class Rewind(Model):
-    """Moves the committed positions of a group, while it has no members."""
+    """Moves the committed offsets of a consumer group. The group must have no members."""
 
     model_config = rules(
         cel(
@@ -90,33 +106,44 @@ class Rewind(Model):
         ),
     )
 
-    group: str = Field(min_length=1, max_length=1000, description="Name in Kafka of the consumer group.")
+    group: str = Field(min_length=1, max_length=1000, description="The consumer group's id in Kafka.")
     topics: list[RewindTopic] = Field(
         default_factory=list,
         max_length=100,
-        description="Topics whose positions are moved. Default: all in which the group has a position.",
+        description="Topics in which the group is moved. Default: all topics in which it has committed offsets.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic"]},
     )
-    to: RewindTo = Field(description="Where the group's positions are moved to.")
+    to: RewindTo = Field(description="Where the group's committed offsets are moved to.")
     only_back: bool = Field(
         default=False,
         json_schema_extra=omit_default(),
-        description="Move positions back only, so that the group skips no record. A position that would have to move forward isn't changed.",
+        description=(
+            "If true, offsets are only moved back, so that the group skips no records. An offset that would have to "
+            "move forward isn't changed."
+        ),
     )
     on_expired: OnExpired | None = Field(
         default=None,
-        description="With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted records at the snapshot's positions. `Fail`: the Rewind is refused. `Skip`: the group goes to the first records that are left. Default: `Skip` if `to.snapshot` names a snapshot that was taken for a Rewind or a deletion window, otherwise `Fail`.",
+        description=(
+            "With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted the records at the snapshot's "
+            "offsets. `Fail` refuses the Rewind. `Skip` moves the group to the oldest remaining records. The default "
+            "is `Skip` if `to.snapshot` refers to a snapshot that was taken for a Rewind or a deletion window, and "
+            "otherwise `Fail`."
+        ),
     )
     wait_for_inactive_seconds: int = Field(
         default=0,
         ge=0,
         le=604_800,
-        description="How long to wait for the group to have no members. With 0, the Rewind is refused at once if the group has members.",
+        description=(
+            "How many seconds to wait for all members to leave the group. With 0, the Rewind is refused immediately if "
+            "the group has members."
+        ),
     )
 
 
 class RewoundPosition(Model):
-    """The way of one position."""
+    """The old and new committed offset of one partition."""
 
     topic: str = Field(description="Topic.")
     partition: int = Field(description="Partition.")
@@ -127,24 +154,35 @@ class RewoundPosition(Model):
 
 
 class RewindStatus(Model):
-    """The plan of a Rewind. All of it is in the ledger; here are the numbers, and the longest ways."""
+    """The plan of a Rewind, with its totals and largest moves. The complete plan is stored in the ledger topic."""
 
     hash: str = Field(description="Hash of this plan.")
     planned_at: Timestamp = Field(description="When the plan was made.")
     snapshot: str | None = Field(
-        default=None, description="Name of the snapshot with all positions that the group had before the Rewind."
+        default=None,
+        description="Name of the snapshot that contains all of the group's offsets from before the Rewind.",
     )
-    moved: int = Field(description="Number of positions that are moved. The group's other positions need no change.")
-    backward: int = Field(description="Offsets that the group consumes again, because positions move back.")
-    forward: int = Field(description="Offsets that the group never consumes, because positions move forward.")
+    moved: int = Field(
+        description="Number of partitions in which the group is moved. Its other partitions need no change."
+    )
+    backward: int = Field(
+        description="Total number of offsets by which the group moves back, and which it consumes again."
+    )
+    forward: int = Field(
+        description="Total number of offsets by which the group moves forward, and which it never consumes."
+    )
     skipped: int | None = Field(
         default=None,
-        description="Number of the offsets counted in `forward` that still exist in Kafka. The group skips at most this many records.",
+        description=(
+            "Number of the offsets counted in `forward` that still exist in Kafka. The group skips at most this many "
+            "records."
+        ),
     )
     positions: list[RewoundPosition] = Field(
         default_factory=list,
-        description="The positions that are moved, in order. If there are more than 100, those that move furthest.",
+        description=(
+            "The old and new offset of each partition that is moved. With more than 100 partitions, only the largest "
+            "moves are listed."
+        ),
     )
-    warnings: list[str] = Field(
-        default_factory=list, description="Warnings to read before the group's positions are moved."
-    )
+    warnings: list[str] = Field(default_factory=list, description="Warnings to read before the group is moved.")

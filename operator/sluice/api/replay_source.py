@@ -13,11 +13,17 @@ from sluice.api.replay_range import ORDERED, End, Range, Start
 from sluice.api.replay_target import MAX_TOPICS
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
-_ONE_OR_SEVERAL: Final = "source needs exactly one of the fields topic, topics (for several topics) and deadLettersOf (in a Redrive): set one of them"
+_ONE_OR_SEVERAL: Final = (
+    "source needs exactly one of the fields topic, topics (for several topics) and deadLettersOf (in a Redrive): set "
+    "one of them"
+)
 _ONE_ID: Final = (
     "source.archive.topicId is the id of one topic: remove it, or create a ReplayJob with source.topic for each topic"
 )
-_OVERRIDES: Final = "source.range.overrides can't be used with source.topics: set the fields from, to and partitions in the entries of source.topics instead"
+_OVERRIDES: Final = (
+    "source.range.overrides can't be used with source.topics: set the fields from, to and partitions in the entries of "
+    "source.topics instead"
+)
 
 
 class SourceTopic(Model):
@@ -47,18 +53,21 @@ class SourceTopic(Model):
 
 
 class SourceArchive(Model):
-    """The Archive from which a replay reads, before it goes on in Kafka."""
+    """The Archive that a replay reads before it continues in Kafka."""
 
     name: str = Field(
         min_length=1,
         max_length=253,
-        description="Name of an Archive of the source's cluster, in the cluster's namespace.",
+        description="Name of an Archive of the source cluster, in the cluster's namespace.",
     )
     topic_id: str | None = Field(
         default=None,
         min_length=1,
         max_length=64,
-        description="Kafka's id of the topic, if the archive has several of this name. Default: the id that the topic has in Kafka now, if that is archived; otherwise the one that was archived last.",
+        description=(
+            "Kafka's id of the topic, if the archive contains several topics with this name. Default: the topic that "
+            "now has this name in Kafka, if it is archived, and otherwise the topic that was archived last."
+        ),
     )
 
 
@@ -87,26 +96,37 @@ class Source(Model):
         default=None,
         min_length=1,
         max_length=MAX_TOPICS,
-        description="With `mode: Copy`, instead of `topic`: several topics that are replayed together, under one plan. `target.topics` sets the target of each.",
+        description=(
+            "With `mode: Copy`, instead of `topic`: several topics that are replayed together, under one plan. "
+            "`target.topics` sets the target of each."
+        ),
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic"]},
     )
     dead_letters_of: str | None = Field(
         default=None,
         min_length=1,
         max_length=253,
-        description="With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its `deadLetters.topic` is the source, and is frozen in `status.sourceTopic`.",
+        description=(
+            "With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its "
+            "`deadLetters.topic` is used as the source, and is recorded in `status.sourceTopic`."
+        ),
     )
     archive: SourceArchive | None = Field(
         default=None,
-        description="With `mode: Copy`: read what this Archive has, and the rest of the range from Kafka. The topic needn't exist any more.",
+        description=(
+            "With `mode: Copy`: reads records from this Archive, and the rest of the range from Kafka. The topic "
+            "doesn't have to exist in Kafka any more."
+        ),
     )
     range: Range = Field(default=Range(), description="The part of each topic that is replayed.")
     on_expired: OnExpired = Field(
         default=OnExpired.FAIL,
-        description="What happens if retention deletes records of the range before they are copied. `Fail`: the "
-        "replay fails, and names the missing offsets. `Skip`: it continues with what is left, and counts "
-        "the missing offsets (`progress.expired`). To continue a failed replay, delete it and apply it "
-        "again with `Skip`. With `archive`, `Fail` also refuses a range of which the archive lacks a part.",
+        description=(
+            "What happens if retention deletes records of the range before they are copied. With `Fail`, the replay "
+            "fails and reports the missing offsets. With `Skip`, it continues with the remaining records, and counts "
+            "the missing offsets in `progress.expired`. To continue a failed replay, delete it and apply it again with "
+            "`Skip`. With `archive`, `Fail` also refuses the replay if part of the range is missing from the archive."
+        ),
     )
 
     @model_validator(mode="after")

@@ -13,7 +13,10 @@ from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_TOPICS: Final = ("__", "sluice-")
 """Prefixes of Kafka's and Sluice's own topics, such as the ledger. No replay may have such a topic as its target."""
-_EXPLICIT_NEEDS: Final = "target.partitioning Explicit needs either target.partition (one for all records) or target.partitions (one for each source partition). With any other partitioning, leave both out"
+_EXPLICIT_NEEDS: Final = (
+    "target.partitioning Explicit needs either target.partition (one for all records) or target.partitions (one for "
+    "each source partition). With any other partitioning, leave both out"
+)
 MAX_TOPICS: Final = 100
 _ONE_OR_SEVERAL: Final = (
     "target needs exactly one of the fields topic and topics (for several source topics): set one of them"
@@ -48,12 +51,18 @@ class Migration(Model):
     from_version: int | None = Field(
         default=None,
         ge=1,
-        description="Instead of `fromId`: the version's number, as in `status.schema.versions` of the source's Topic. A schema without versions has the number 1.",
+        description=(
+            "Instead of `fromId`: the version's number, as in `status.schema.versions` of the source's Topic. A schema "
+            "without versions has the number 1."
+        ),
     )
     cel: str = Field(
         min_length=1,
         max_length=4096,
-        description="A CEL expression whose result is the value in the target's current schema. It has the variables of `select.value.cel`; `value` has the shape of the version that wrote it.",
+        description=(
+            "A CEL expression that returns the value in the target's current schema. It can use the same variables as "
+            "`select.value.cel`, and `value` has the fields of the version that it was written with."
+        ),
     )
 
     @model_validator(mode="after")
@@ -93,7 +102,10 @@ class TopicPair(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"target.topics.topic {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic that its records go to. It must exist, and have the partitions that records go to.",
+        description=(
+            "Name in Kafka of the target topic. The topic must exist, and must have the partitions that records are "
+            "written to."
+        ),
     )
 
 
@@ -108,7 +120,8 @@ class Target(Model):
             "choose another target",
         ),
         cel(
-            "(self.partitioning == 'Explicit') == (has(self.partition) || has(self.partitions)) && !(has(self.partition) && has(self.partitions))",
+            "(self.partitioning == 'Explicit') == (has(self.partition) || has(self.partitions)) && "
+            "!(has(self.partition) && has(self.partitions))",
             _EXPLICIT_NEEDS,
         ),
         cel("!has(self.migrations) || (has(self.schema) && self.schema == 'Migrate')", _ONLY_MIGRATE),
@@ -116,7 +129,11 @@ class Target(Model):
 
     cluster_ref: ClusterReference | None = Field(
         default=None,
-        description="The cluster that records are copied to. Default: the source's cluster (`spec.clusterRef`). The job's positions, ledger entry and audit log are kept there, and `validation` uses the schemas of the Topics there. Both clusters must allow the job's namespace.",
+        description=(
+            "The cluster that records are copied to. Default: the source cluster (`spec.clusterRef`). The replay's "
+            "progress, ledger entry and audit entries are stored in this cluster, and `validation` uses the schemas of "
+            "its Topics. Both clusters must allow the ReplayJob's namespace."
+        ),
     )
     topic_: str | None = Field(
         alias="topic",
@@ -125,18 +142,29 @@ class Target(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"target.topic {NOT_A_TOPIC_NAME}"),
-        description="Name of the topic in Kafka. It must exist, and have the partitions that records go to.",
+        description=(
+            "Name of the topic in Kafka. The topic must exist, and must have the partitions that records are written "
+            "to."
+        ),
     )
     topics: list[TopicPair] | None = Field(
         default=None,
         min_length=1,
         max_length=MAX_TOPICS,
-        description="With `source.topics`, instead of `topic`: the target of each source topic. Each source topic needs a different target.",
+        description=(
+            "With `source.topics`, instead of `topic`: the target of each source topic. Each source topic needs a "
+            "different target."
+        ),
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["source"]},
     )
     partitioning: TargetPartitioning = Field(
         default=TargetPartitioning.PRESERVE,
-        description="How a record's target partition is chosen. `Preserve`: it has the same number as the source partition. `ByKey`: by the key's hash, with `spec.partitioner` of the target's Topic (`Murmur2` unless set), over the number of partitions that the target has when the job is planned. A record without a key goes to its source partition's number modulo that number. `Explicit`: as set in `partition` or `partitions`.",
+        description=(
+            "How a record's target partition is chosen. `Preserve` keeps the source partition's number. `ByKey` hashes "
+            "the key with `spec.partitioner` of the target's Topic (`Murmur2` by default), over the number of "
+            "partitions that the target has when the plan is made. A record without a key goes to its source "
+            "partition's number modulo the target's partition count. `Explicit` uses `partition` or `partitions`."
+        ),
     )
     partition: int | None = Field(
         default=None, ge=0, description="With `partitioning: Explicit`: the partition that all records go to."
@@ -151,13 +179,22 @@ class Target(Model):
     schema_: TargetSchema | None = Field(
         alias="schema",
         default=None,
-        description="`Keep`: keys and values are copied unchanged. `Translate`: each schema id is replaced by the id that the same schema has in the target's Topic. `Migrate`: each value is written in the current version of the target's schema. Records that can't be converted are handled as `validation.onInvalid` says. Unless set, records are copied unchanged, with a warning if the target may have another registry.",
+        description=(
+            "How schemas are handled. `Keep` copies keys and values unchanged. `Translate` replaces each schema id "
+            "with the id of the same schema in the target's Topic. `Migrate` converts each value to the current "
+            "version of the target's schema. `validation.onInvalid` determines what happens to records that can't be "
+            "converted. By default, records are copied unchanged, with a warning if the target may use a different "
+            "registry."
+        ),
     )
     migrations: list[Migration] | None = Field(
         default=None,
         min_length=1,
         max_length=20,
-        description="With `schema: Migrate`: expressions for versions that the format's own rules can't convert, or shouldn't.",
+        description=(
+            "With `schema: Migrate`: expressions that convert particular schema versions, instead of the format's own "
+            "conversion rules."
+        ),
     )
 
     @model_validator(mode="after")

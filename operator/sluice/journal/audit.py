@@ -51,8 +51,8 @@ class AuditLog:
         # Each replay is in the audit log before the ledger has it as begun.
         if first == 0 and await self._ledger.has_begun():
             lost = (
-                f"topic {TOPIC} was empty, though replays have run on this cluster: it or its records were "
-                "deleted, and those entries are lost"
+                f"topic {TOPIC} was empty, although replays have run on this cluster. The topic or its records were "
+                "deleted, so the earlier audit entries are lost"
             )
             await self._append(kept.topic_id, [self._note_loss(records[0], "", lost)])
 
@@ -82,8 +82,8 @@ class AuditLog:
         if (problem := (await self._admin.alter_topic_configs({TOPIC: dict(CONFIG)})).get(TOPIC)) is not None:
             raise problem
         lost = (
-            f"topic {TOPIC} had {', '.join(changed)}, so entries may be missing from it. Sluice has restored its"
-            " settings, and it keeps all entries again"
+            f"topic {TOPIC} was set to {', '.join(changed)}, so audit entries may be missing. Sluice has restored the "
+            "topic's settings, so that it keeps all entries again"
         )
         return [self._note_loss(about, f"repaired {about.at}", lost)]
 
@@ -129,7 +129,7 @@ def deduplicate_facts(values: Iterable[bytes | None]) -> list[dict[str, Any]]:
         try:
             fact = json.loads(value or b"")
         except ValueError:
-            logger.warning("topic %s has a record that is no fact", TOPIC)
+            logger.warning("topic %s contains a record that isn't an audit entry", TOPIC)
             continue
         if isinstance(fact, dict) and isinstance(fact.get("id"), str):
             facts_by_id.setdefault(fact["id"], fact)

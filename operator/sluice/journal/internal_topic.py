@@ -107,7 +107,7 @@ class InternalTopic:
             try:
                 await self._raise_replication(existing_topic)
             except KafkaRefusedError as error:  # with fewer copies it is still of use
-                logger.warning("topic %s has fewer copies than it could have: %s", self.name, error.message)
+                logger.warning("can't add replicas to topic %s: %s", self.name, error.message)
             return existing_topic
         await require_support(self._admin, OWN_TOPICS)
         await self._create()
@@ -117,7 +117,7 @@ class InternalTopic:
                     logger.warning("%s", risk)
                 return existing_topic
             await asyncio.sleep(_POLL_SECONDS)
-        raise KafkaUnreachableError(f"topic {self.name} was created, but brokers don't know it yet")
+        raise KafkaUnreachableError(f"topic {self.name} was created, but isn't visible on the brokers yet")
 
     async def inspect(self) -> str | None:
         """A warning if the topic has unsafe settings, or None. Nothing is changed.
@@ -182,7 +182,7 @@ class InternalTopic:
             changes = {self.name: {IN_SYNC: str(count_in_sync(copies))}}
             problem = (await self._admin.alter_topic_configs(changes)).get(self.name)
         if problem is not None:
-            logger.warning("topic %s has fewer copies than it could have: %s", self.name, problem.message)
+            logger.warning("can't increase the replication of topic %s: %s", self.name, problem.message)
 
     async def describe(self) -> InternalTopicState | None:
         """The topic's partition and configuration; None if the topic doesn't exist."""
@@ -277,8 +277,8 @@ class InternalTopic:
                         await asyncio.sleep(_EMPTY_SECONDS)
                     else:
                         raise KafkaUnreachableError(
-                            f"reading {self.name}: broker {leader} has returned no records from offset {position} on "
-                            f"for {_STALLED_SECONDS:.0f} s. Check whether a quota throttles the operator's user"
+                            f"reading {self.name}: broker {leader} has returned no records at offset {position} for "
+                            f"{_STALLED_SECONDS:.0f} s. Check whether a quota throttles the operator's user"
                         )
         except (DoubtError, ReplayError) as error:
             raise to_kafka_error(error, f"reading {self.name}") from error

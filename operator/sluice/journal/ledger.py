@@ -217,7 +217,7 @@ class LedgerEntry:
                 problems=tuple(map(ProblemRecords.model_validate, value.get("expressionProblems", ()))),
             )
         except KeyError as error:
-            raise ValueError(f"the ledger's entry {key} lacks {error}") from error
+            raise ValueError(f"ledger entry {key} is missing the field {error}") from error
 
 
 @dataclass(frozen=True)

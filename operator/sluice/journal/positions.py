@@ -194,7 +194,7 @@ async def end_transactions(
             try:
                 await _end_hanging(admin, transactions, run, written, led=True)
             except RefusedError as error:
-                log.warning("readers of the target may be held up: %s", error)
+                log.warning("consumers of the target may be blocked by an open transaction: %s", error)
 
 
 async def _end_hanging(
@@ -265,11 +265,11 @@ async def commit_offsets(admin: KafkaAdmin, group: str, places: Mapping[TopicPar
     request = offset_commit_request(group, places)
 
     async def ask(coordinator: int) -> None:
-        response = await admin.write(request, f"positions of {group}", node=coordinator)
+        response = await admin.write(request, f"committed offsets of {group}", node=coordinator)
         for topic in response.topics:
             for partition in topic.partitions:
                 check_error_code(
-                    partition.error_code, f"position of {group} in {topic.name}-{partition.partition_index}"
+                    partition.error_code, f"committed offset of {group} in {topic.name}-{partition.partition_index}"
                 )
 
     await ask_coordinator(admin, group, ask)

@@ -73,7 +73,7 @@ class RewindEntry:
             plan = None if value["rewind"] is None else _parse_plan(value["rewind"])
             return cls(key, RewindState(value["state"]), value["uid"], plan, value["at"], value.get("specHash"))
         except KeyError as error:
-            raise ValueError(f"the ledger's entry {key} lacks {error}") from error
+            raise ValueError(f"ledger entry {key} is missing the field {error}") from error
 
 
 @dataclass(frozen=True)
@@ -176,7 +176,7 @@ class RewindLedger:
         key, text = f"{_SNAPSHOT}:{name}", serialize_snapshot(snapshot)
         await self._ledger.put(key, text)
         if (await self._ledger.values(lambda of, _: of == key)).get(key) != text:
-            raise KafkaUnreachableError(f"snapshot {name} was written, but can't be found: nothing is moved")
+            raise KafkaUnreachableError(f"snapshot {name} was written, but can't be read back, so no offsets are moved")
 
 
 def snapshot_record(namespace: str, snapshot: Snapshot) -> tuple[str, str]:

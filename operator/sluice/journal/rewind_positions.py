@@ -66,7 +66,7 @@ async def remove_rewind_mark(admin: KafkaAdmin, group: str) -> None:
         group_id=group,
         topics=[topic(name=MARK.topic, partitions=[topic.OffsetDeleteRequestPartition(partition_index=0)])],
     )
-    what = f"the mark of a Rewind on group {group}"
+    what = f"the marker offset that a Rewind committed for group {group}"
 
     async def ask(coordinator: int) -> None:
         response = await admin.write(request, what, node=coordinator)

@@ -20,6 +20,7 @@ from sluice.api.objects import Cluster
 from sluice.api.replay import REPLAY_JOB
 from sluice.api.replay_approval import Approver, BrokenGlass, ReplayApproval
 from sluice.api.replay_policy import ReplayPolicy
+from sluice.plan.text import format_count
 
 REQUESTED_BY: Final = f"{GROUP}/requested-by"
 """Annotation of a ReplayJob: the user who made it, as the API server authenticated them."""
@@ -87,7 +88,7 @@ def explain_bad_glass_reason(text: str) -> str | None:
     if text.strip() and len(text) <= _MAX_REASON:
         return None
     annotation = ApprovalVerb.BREAK_GLASS.annotation
-    return f"{annotation} needs a reason of at most {_MAX_REASON:,} characters, which the audit log keeps"
+    return f"{annotation} needs a reason of at most {_MAX_REASON:,} characters, which is recorded in the audit log"
 
 
 def explain_refused_claim(
@@ -98,13 +99,13 @@ def explain_refused_claim(
         return explain_bad_glass_reason(text)
     if not plan_hash:
         return (
-            f"{verb.annotation} names a plan, but this {of.noun} has none yet: remove the annotation, and "
-            "approve the plan once it exists"
+            f"{verb.annotation} refers to a plan, but this {of.noun} doesn't have a plan yet: remove the annotation, "
+            "and approve the plan once it exists"
         )
     if (named := parse_plan_hash(text)) != plan_hash:
         return (
-            f"{verb.annotation} names plan {named or '(none)'}, but the plan of this {of.noun} is {plan_hash}: "
-            "check the plan in its status, and approve that one"
+            f"{verb.annotation} refers to plan {named or '(none)'}, but the plan of this {of.noun} is {plan_hash}: "
+            "review the plan in its status, and then approve that plan"
         )
     if requester and user == requester:
         return f"{user} requested this {of.noun}, so another user must approve it"
@@ -127,8 +128,8 @@ def explain_restored_claim(
     if glass is None or glass.reason != text.strip():
         return None
     return (
-        f"{verb.annotation} was ignored: {glass.user} broke the glass at {glass.at} for an earlier "
-        f"{of.kind}. To break it for this one, change the reason"
+        f"{verb.annotation} was ignored, because {glass.user} set it at {glass.at} for an earlier {of.kind}. To skip "
+        f"the approvals for this {of.kind} too, change the reason in the annotation"
     )
 
 
@@ -138,9 +139,8 @@ def service_account_refusal(verb: ApprovalVerb, user: str, allowed: Collection[s
     if not user.startswith(_SERVICE_ACCOUNT) or f"{namespace}/{name}" in allowed:
         return None
     return (
-        f"{user} may not {verb}, because it is a service account: anyone who can change what it applies "
-        f"could approve alone. To allow it anyway, add {namespace}/{name} to the chart's value "
-        f"{_ALLOWED_BY}"
+        f"{user} may not {verb}, because it is a service account: anyone who can change the manifests that it applies "
+        f"could approve their own request. To allow it anyway, add {namespace}/{name} to the Helm value {_ALLOWED_BY}"
     )
 
 
@@ -251,26 +251,26 @@ def decide_approval(
         return ApprovalRuling(approval)
     if (glass := broken_glass(annotations, plan_hash, before)) is not None:
         return ApprovalRuling(approval.model_copy(update={"broken_glass": glass}))
-    command = f"kubectl sluice {of.noun} approve {name} (sluice.dev/approve: {plan_hash})"
+    command = f"kubectl sluice {of.noun} approve {name} (or set the annotation sluice.dev/approve: {plan_hash})"
     waits = _wait_text(wanted, list(by_user), plan_hash, requester, command)
     if (of_another := _recorded_glass(annotations)) is not None:
-        waits += f"; {of_another.user} broke the glass for an earlier plan only"
+        waits += f". The break-glass override by {of_another.user} applied only to an earlier plan"
     return ApprovalRuling(waits=waits)
 
 
 def describe_broken_glass(approval: ReplayApproval) -> str:
     """The clause that says how many approvals are missing, who broke the glass, and why."""
     glass = approval.broken_glass
-    cause = f"{glass.user} broke the glass: {glass.reason}" if glass else ""
-    return f"with {len(approval.approvers)} of the {approval.needed} approvals that it needs, since {cause}"
+    cause = f"{glass.user} used the break-glass override: {glass.reason}" if glass else ""
+    return f"with {len(approval.approvers)} of {format_count(approval.needed, 'required approval')}, because {cause}"
 
 
 def _wait_text(wanted: int, users: Sequence[str], plan_hash: str, requester: str | None, command: str) -> str:
     have = f"has {len(users)} ({', '.join(users)})" if users else "has none"
-    others = f"people other than {requester}" if requester else "different people (the requester isn't known)"
+    others = f"someone other than {requester}" if requester else "different people (the requester is unknown)"
     return (
-        f"plan {plan_hash} needs {wanted} {'approval' if wanted == 1 else 'approvals'} by {others}, and "
-        f"{have}. To approve it: {command}"
+        f"plan {plan_hash} needs {format_count(wanted, 'approval')} from {others}, and {have} so far. To approve it, "
+        f"run {command}"
     )
 
 

@@ -82,8 +82,8 @@ def parse_range_bound(flag: str, text: str, named: Sequence[str], now: datetime 
     time = _time(flag, text.removeprefix(TIME))
     if time is None:
         raise ValueError(
-            f"{flag} {text} is neither an offset, nor {' nor '.join(named)}, nor a time (2026-11-01T00:00:00Z, or"
-            " 2026-11-01 for 00:00 UTC), nor so long ago (90m, 6h, 7d), nor snapshot:NAME, nor snapshot:GROUP@TIME"
+            f"{flag} {text} isn't valid. Use an offset, {', '.join(named)}, a time (2026-11-01T00:00:00Z, or "
+            "2026-11-01 for 00:00 UTC), an age (90m, 6h, 7d), snapshot:NAME, or snapshot:GROUP@TIME"
             + ((now and suggest_bound(text, now)) or (f". {UNITS}" if _WITH_UNIT.fullmatch(text) else ""))
         )
     return {"time": format_rfc3339(time)}
@@ -97,7 +97,8 @@ def suggest_bound(text: str, now: datetime) -> str:
         return ""
     day = now.astimezone(UTC) - timedelta(days=time[1] == "yesterday")
     return (
-        f". Did you mean {day:%Y-%m-%d}T{time[2] or '':0>2}{time[3] or ':00'}Z? Z is UTC; +01:00 is an hour east of it"
+        f". Did you mean {day:%Y-%m-%d}T{time[2] or '':0>2}{time[3] or ':00'}Z? Z means UTC; for another time zone, "
+        "use its UTC offset, such as +01:00"
     )
 
 
@@ -120,13 +121,13 @@ def _snapshot(flag: str, text: str, now: datetime, rewound: str | None) -> Mappi
     time = _before(now, when) if _is_duration(flag, when) else _time(flag, when)
     if time is None:
         raise ValueError(
-            f"{flag} {text} has no time after @: write a date with time and zone (2026-11-01T14:00Z), or so long ago"
-            " (90m, 6h)"
+            f"{flag} {text} has no valid time after @: use a time with its time zone (2026-11-01T14:00Z), or an age "
+            "(90m, 6h)"
         )
     if rewound is None and not group:
-        raise ValueError(f"{flag} {text} names no group: write {SNAPSHOT}GROUP@{when}")
+        raise ValueError(f"{flag} {text} doesn't specify a group: use {SNAPSHOT}GROUP@{when}")
     if rewound is not None and group not in ("", rewound):
-        raise ValueError(f"{flag} {text} names another group than --rewind {rewound}: write {SNAPSHOT}@{when}")
+        raise ValueError(f"{flag} {text} refers to a different group than --rewind {rewound}: use {SNAPSHOT}@{when}")
     return {"snapshotAt": {**({"group": group} if rewound is None else {}), "time": format_rfc3339(time)}}
 
 
@@ -153,7 +154,7 @@ def _time(flag: str, text: str) -> datetime | None:
     if _DATE.fullmatch(text):
         return time.replace(tzinfo=UTC)
     if time.tzinfo is None:
-        raise ValueError(f"{flag} {text} doesn't say its time zone: add Z for UTC, or an offset such as +01:00")
+        raise ValueError(f"{flag} {text} has no time zone: add Z for UTC, or a UTC offset such as +01:00")
     return time
 
 

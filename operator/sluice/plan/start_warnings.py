@@ -13,7 +13,7 @@ from sluice.plan.times import format_ms, format_time, to_utc
 
 DELETED: Final = "is deleted"
 UNDATED: Final = "records have no timestamp"
-UNORDERED: Final = "records aren't in order of time"
+UNORDERED: Final = "records aren't in timestamp order"
 """Frozen plans keep their warnings as text, in which these three phrases identify them."""
 _MOST_DESCRIBED: Final = 3
 
@@ -21,15 +21,18 @@ _MOST_DESCRIBED: Final = 3
 def warn_of_deleted_start(start: datetime | int, partitions: str, archive: str | None = None) -> str:
     """The warning that Kafka has deleted records from a time or an offset on; ``archive`` still has some of them."""
     at = f"offset {start}" if isinstance(start, int) else format_time(to_utc(start))
-    warning = f"the range begins at {at}, but the beginning of {partitions} {DELETED}"
+    warning = f"the range starts at {at}, but the beginning of {partitions} {DELETED}"
     if archive is None:
         return warning
-    return f"{warning}. {archive} still has records from there: a Copy with spec.source.archive reads them"
+    return (
+        f"{warning}. {archive} still contains some of the deleted records: to read them, create a Copy with "
+        "spec.source.archive"
+    )
 
 
 def warn_of_undated_range(partitions: str) -> str:
     """The warning for a copy or a search that starts at a time, and so selects records by their timestamps."""
-    return f"in {partitions}, {UNDATED}: a range by time leaves them out"
+    return f"in {partitions}, some {UNDATED}, and a time range doesn't include those records"
 
 
 def warn_of_group_starts(starts: Mapping[TopicPartition, TimeStart], time: datetime, archive: str | None) -> list[str]:
@@ -39,8 +42,8 @@ def warn_of_group_starts(starts: Mapping[TopicPartition, TimeStart], time: datet
         warnings.append(warn_of_deleted_start(time, describe_partitions(deleted), archive))
     if undated := sorted(place for place, start in starts.items() if start.has_undated):
         warnings.append(
-            f"in {describe_partitions(undated)}, {UNDATED}: the group reads those that follow the last record with an"
-            " earlier timestamp, and leaves out the others"
+            f"in {describe_partitions(undated)}, some {UNDATED}. The group reads those records only if they come "
+            "after the last record that is dated before the requested time"
         )
     older = {
         place: (start.offset, start.older)
@@ -52,17 +55,22 @@ def warn_of_group_starts(starts: Mapping[TopicPartition, TimeStart], time: datet
     if others := sorted(longest[_MOST_DESCRIBED:]):
         count = format_count(sum(older[place][1].until - older[place][0] for place in others), "offset")
         warnings.append(
-            f"in {describe_partitions(others)}, {UNORDERED} either: there the group reads about {count} more"
+            f"in {describe_partitions(others)}, {UNORDERED} either, so the group reads about {count} more in those "
+            "partitions"
         )
     return warnings
 
 
 def _warn_of_older_records(place: TopicPartition, start: int, older: OlderRecords) -> str:
-    dated = "" if older.start_ms is None else f" (dated {format_ms(older.start_ms)}, far ahead of records after it)"
+    dated = (
+        ""
+        if older.start_ms is None
+        else f" (dated {format_ms(older.start_ms)}, much later than the records that follow it)"
+    )
     on_time = format_count(older.on_time, "record", "are")
     return (
-        f"in {place}, {UNORDERED}: the group starts at offset {start}{dated}, and so reads"
-        f" {format_count(older.until - start, 'offset')} that include older records. To avoid that, rewind this"
-        f" partition to offset {older.until}, which skips all of them"
-        + (f", although at least {on_time} dated at or after the time" if older.on_time else "")
+        f"in {place}, {UNORDERED}: the group starts at offset {start}{dated}, so it reads "
+        f"{format_count(older.until - start, 'offset')} that include older records. To avoid that, rewind this "
+        f"partition to offset {older.until}, which skips all of those offsets"
+        + (f", although at least {on_time} dated at or after the requested time" if older.on_time else "")
     )

@@ -244,7 +244,7 @@ class Assignment:
         try:
             value = expand_assignment(json.loads(text))
             if value.pop("format") != FORMAT:
-                raise BadPlanError("the plan was written by another release of Sluice")
+                raise BadPlanError("the plan was written by a different version of Sluice")
             parsed = {
                 "source": _access(value["source"]),
                 "target": _access(value["target"]),

@@ -96,27 +96,36 @@ _GROWTH: Final = 4
 _SMALLEST_BYTES: Final = 16 * 1024
 _TOLERABLE_MS: Final = 1000
 _INVALID_RECORD: Final = 87
-_AGAIN: Final = "Then delete this ReplayJob and apply it again: it continues after the last committed record"
+_AGAIN: Final = (
+    "Then delete this ReplayJob and apply it again, and the replay continues after the last committed record"
+)
 _REASONS: Final[dict[int, tuple[str, str]]] = {
     10: (
         "a batch is larger than the target's max.message.bytes",
-        f"Raise max.message.bytes of the target. {_AGAIN}",
+        f"Increase max.message.bytes of the target. {_AGAIN}",
     ),
-    18: ("a batch is larger than a segment of the target", f"Raise segment.bytes of the target. {_AGAIN}"),
+    18: ("a batch is larger than a segment of the target", f"Increase segment.bytes of the target. {_AGAIN}"),
     32: (
-        "a timestamp is outside what the target allows",
-        "Raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the target (before Kafka 3.6: "
-        "message.timestamp.difference.max.ms). If the target's retention class has atLeast, set lateRecords: Accept in"
-        f" the class instead. {_AGAIN}",
+        "a timestamp is outside the range that the target accepts",
+        "Increase message.timestamp.before.max.ms or message.timestamp.after.max.ms of the target (before Kafka 3.6: "
+        "message.timestamp.difference.max.ms). If the target's retention class sets atLeast, set lateRecords: Accept "
+        f"in the class instead. {_AGAIN}",
     ),
     _INVALID_RECORD: (
-        "a record is invalid there; if the target is compacted, each record needs a key",
-        "To copy records without a key, too: remove compact from the target's cleanup.policy. "
-        f"{_AGAIN}. To leave them out instead: create another ReplayJob with "
-        'spec.select.key.regex: ".*" whose range begins at status.progress.positions of this one',
+        "a record isn't valid for the target; if the target is compacted, each record needs a key",
+        f"To copy records without a key too, remove compact from the target's cleanup.policy. {_AGAIN}. To skip"
+        " those records instead,"
+        ' create another ReplayJob with spec.select.key.regex: ".*" whose range starts at status.progress.positions'
+        " of this one",
     ),
-    76: ("the target doesn't support this compression", f"Upgrade the target's brokers to a newer Kafka. {_AGAIN}"),
-    44: ("a policy of the target's cluster forbids it", f"Ask the operators of that cluster to allow it. {_AGAIN}"),
+    76: (
+        "the target doesn't support this compression",
+        f"Upgrade the target's brokers to a newer Kafka version. {_AGAIN}",
+    ),
+    44: (
+        "a policy of the target's cluster forbids it",
+        f"Ask the administrators of that cluster to allow it. {_AGAIN}",
+    ),
 }
 
 
@@ -327,7 +336,7 @@ class KafkaSink:
                     await self._transactions.abort()
         except (TimeoutError, DoubtError, ReplayError) as error:
             log.warning(
-                "the transaction isn't aborted, and holds up readers of the target for up to %d s: %s",
+                "the transaction couldn't be aborted, and blocks consumers of the target for up to %d s: %s",
                 self._limits.transaction_timeout_ms / 1000,
                 str(error) or "no answer in time",
             )
@@ -421,7 +430,10 @@ class KafkaSink:
     async def _connect(self, link: BrokerLink, queues: list[_Queue]) -> _Leader:
         connection = await self._cluster.broker(link.node, f"produce {link.number}")
         if self._transactions.produce_version(connection.api_versions) < PRODUCE_LOWEST:
-            raise DeniedError(f"{connection.address} runs a Kafka that Sluice doesn't replay to; it needs 3.1 or newer")
+            raise DeniedError(
+                f"{connection.address} runs a Kafka version that is too old to be a replay's target; Sluice needs 3.1 "
+                "or newer"
+            )
         return _Leader(link, connection, queues, SendWindow(self._limits.request_bytes))
 
     def _is_early(self, outbox: Outbox) -> bool:
@@ -514,7 +526,7 @@ class KafkaSink:
         except (DoubtError, RefusedError) as error:
             self.error = self.error or error
         except (KeyError, asyncio.CancelledError) as error:
-            self.error = self.error or DoubtError(f"a Produce response doesn't fit its request: {error!r}")
+            self.error = self.error or DoubtError(f"a Produce response doesn't match its request: {error!r}")
         self._notify(acknowledged)
 
     def _notify(self, acknowledged: int) -> None:
@@ -573,7 +585,7 @@ def _destinations_ahead(outbox: Outbox, destinations: Sequence[TargetPartition])
 def _raise_for(part: ProducedPartition, place: TopicPartition, outbox: Outbox, batch: OutputBatch) -> None:
     """Raise the error for a batch that the target didn't take."""
     if part.error == _CORRUPT:
-        raise DamagedError(f"{place}: Kafka says that a batch is damaged")
+        raise DamagedError(f"{place}: Kafka reports that a batch is corrupt")
     if (refused := explain_refused_batch(part.error, part.message, place, outbox.describe(batch))) is not None:
         raise RefusedError(refused)
     raise_session_error(part.error, f"producing to {place}")
@@ -584,8 +596,8 @@ def explain_refused_batch(code: int, message: str | None, place: TopicPartition,
     if code not in _REASONS:
         return None
     reason, remedy = _REASONS[code]
-    kafka_message = f" Kafka says: {message.rstrip('.')}." if message else ""
-    return f"{place} refuses records of {records}: {reason} ({code_name(code)}).{kafka_message} {remedy}"
+    kafka_message = f" Kafka reports: {message.rstrip('.')}." if message else ""
+    return f"{place} rejects records of {records}: {reason} ({code_name(code)}).{kafka_message} {remedy}"
 
 
 def require_keys(outbox: Outbox, batch: OutputBatch, place: TopicPartition) -> None:

@@ -92,9 +92,9 @@ class KafkaSource:
         if (epoch := wanted.epochs.before(wanted.offset)) != UNKNOWN:
             # A leader knows all epochs before its own, and tells where its log differs. A former leader doesn't.
             raise DoubtError(
-                f"{wanted.place}: the broker that was asked for offset {wanted.offset} doesn't know leader epoch"
-                f" {epoch}, in which the record before it was written. Either the broker isn't the leader any more, or"
-                " the source was restored from an earlier state"
+                f"{wanted.place}: the broker that was queried for offset {wanted.offset} has no record of leader "
+                f"epoch {epoch}, in which the previous record was written. Either the broker is no longer the leader, "
+                "or the source was restored from an earlier state"
             )
         return MissingOffsets(None)
 
@@ -140,7 +140,7 @@ async def is_only_compacted(connection: Connection, wanted: WantedBatches, there
     (part,) = fetched
     if part.error == OFFSET_OUT_OF_RANGE:
         return True  # the log begins later by now; if that is a loss, the next fetch tells
-    raise_session_error(part.error, f"looking for what was read of {wanted.place}")
+    raise_session_error(part.error, f"checking the records already read from {wanted.place}")
     return len(part.records) < FRAME_BYTES or bool(FRAME.unpack_from(part.records)[0] >= wanted.offset)
 
 
@@ -148,11 +148,11 @@ def _explain_divergence(wanted: WantedBatches, there: EpochEnd) -> RangeLostErro
     """The source's log differs from what was read of it."""
     last = wanted.offset - 1
     lost = wanted.epochs.lost(last + 1, there)
-    since = f"offset {lost.first} on" if lost.exact else f"offset {lost.first} on, or from an earlier one,"
-    begin = f"at offset {lost.first}" if lost.exact else "where this one's does"
+    since = f"offset {lost.first} onward" if lost.exact else f"offset {lost.first} onward, and possibly earlier ones,"
+    begin = f"at offset {lost.first}" if lost.exact else "where this replay's range starts"
     return RangeLostError(
-        f"{wanted.place}: the records from {since} are gone from the source after an unclean leader election, and"
-        f" other records may have their offsets now. This replay had read all up to offset {last}; what it copied stays"
-        " in the target. To copy what the source has now, create a ReplayJob of another name whose range begins"
-        f" {begin}"
+        f"{wanted.place}: the source lost the records from {since} in an unclean leader election, and other records "
+        f"may now have their offsets. This replay had read up to offset {last}, and the records that it copied remain "
+        "in the target. To copy the source's current records, create a ReplayJob with a different name whose range "
+        f"starts {begin}"
     )

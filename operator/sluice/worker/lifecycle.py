@@ -59,7 +59,7 @@ class Retries:
         idle = now - self._progressed
         if idle > self._stall_seconds:
             kind = GaveUpError if isinstance(error, ArchiveOutageError) else UnreachableError
-            raise kind(f"nothing moved for {idle:.0f} s: {error}") from error
+            raise kind(f"no progress for {idle:.0f} s: {error}") from error
 
     async def wait(self) -> None:
         """Wait before the next attempt."""
@@ -99,7 +99,7 @@ async def run_until_signal(worker: StoppableWorker[Result_co], late: str) -> Res
     except TimeoutError:
         if not patience.expired():
             raise
-        log.warning("stopping without a last commit: %s", late)
+        log.warning("stopping without a final commit: %s", late)
         return None
     finally:
         running = False

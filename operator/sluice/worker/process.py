@@ -58,8 +58,8 @@ log = logging.getLogger(__name__)
 _RESTORE_GC_THRESHOLD: Final = 100_000
 """Each commit has thousands of rows, which make no cycles. Collecting as often as usual takes a quarter of the time."""
 _LATE: Final = (
-    f"Kafka didn't answer in {STOP_SECONDS:.0f} s. If a transaction is open, readers of the target wait until the next"
-    " worker or its timeout aborts it"
+    f"Kafka didn't respond within {STOP_SECONDS:.0f} s. If a transaction is open, consumers of the target wait until "
+    "the next worker aborts it or it times out"
 )
 
 
@@ -88,7 +88,7 @@ class Worker:
         self._open_restored: Callable[[], BatchSource] | None = None
         if assignment.archive is not None and assignment.archive.commits:
             if restored is None:
-                raise BadPlanError("the plan is a restore's, so the worker needs --archive")
+                raise BadPlanError("the plan belongs to a restore, so the worker needs --archive")
             from sluice.worker.restore.source import RestoreSource
 
             self._open_restored = partial(RestoreSource, assignment, assignment.archive, shard, restored)
@@ -181,7 +181,7 @@ class Worker:
             except GaveUpError as error:
                 if archive is not None and archive.waits_for:
                     stalled = self._assignment.limits.stall_seconds
-                    raise GaveUpError(f"nothing moved for {stalled} s: {archive.waits_for}") from error
+                    raise GaveUpError(f"no progress for {stalled} s: {archive.waits_for}") from error
                 raise
             finally:
                 renewal.cancel()

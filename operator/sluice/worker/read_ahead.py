@@ -192,15 +192,15 @@ class Feeder:
         lost_from = partition.fetch_offset
         if first is None:
             raise RangeLostError(
-                f"{partition.source}: offset {lost_from} was to be copied, but the source ends before it: it lost "
-                "records that were there when the range was frozen (an unclean leader election, or the topic was "
-                "created again)"
+                f"{partition.source}: offset {lost_from} is part of the plan, but the source now ends before that "
+                "offset. The source has lost records since the plan was made, because of an unclean leader election "
+                "or because the topic was created again"
             )
         until = min(first, partition.end)
         if not self._skip_expired:
             fate = fate or (
-                f"were deleted from the source before they were copied (it now begins at {first}). Raise the source's"
-                " retention"
+                f"were deleted from the source before they were copied (the partition now starts at offset {first}). "
+                "Increase the source's retention"
             )
             raise RangeLostError(
                 f"{partition.source}: offsets {lost_from} to {until - 1} {fate}. To continue without them, "
@@ -228,7 +228,7 @@ def _want_batches(p: PartitionCopy, share: int) -> WantedBatches:
 def _explain_replaced(place: TopicPartition, offset: int) -> RangeLostError:
     """The source's log has other records than when the range was frozen."""
     return RangeLostError(
-        f"{place}: the records that were to be copied from offset {offset} on are gone from the source after"
-        " an unclean leader election, and others have their offsets now. All before them are copied. To copy what the"
-        " source has now, create a ReplayJob of another name whose range begins at status.progress.positions"
+        f"{place}: the source lost the planned records from offset {offset} onward in an unclean leader election, and "
+        "other records now have their offsets. All earlier records were copied. To copy the source's current records, "
+        "create a ReplayJob with a different name whose range starts at status.progress.positions"
     )

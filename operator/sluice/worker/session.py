@@ -376,9 +376,9 @@ class Session:
         if idle > self._limits.stall_seconds:
             waiting = [f"{p.source} at offset {p.fetch_offset} of {p.end}" for p in self.partitions if not p.done]
             raise GaveUpError(
-                f"nothing moved for {idle:.0f} s: {', '.join(waiting[:5])}. The source may have lost records "
-                "since the range was frozen, a transaction may hold them back, or the target may accept none. If "
-                "the source reads them from remote storage, raise its remote.fetch.max.wait.ms"
+                f"no progress for {idle:.0f} s: {', '.join(waiting[:5])}. The source may have lost records since the "
+                "plan was made, an open transaction may be blocking them, or the target may not be accepting writes. "
+                "If the source reads the records from remote storage, increase its remote.fetch.max.wait.ms"
             )
 
     def _note_fetching_ended(self, task: asyncio.Task[None]) -> None:

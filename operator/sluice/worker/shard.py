@@ -79,9 +79,10 @@ class Shard:
         route = self._assignment.routes[s.topic]
         if not s.start <= position.offset <= s.end:
             raise PositionLostError(
-                f"the committed offset of group {self._assignment.group} in {committed_as} is {position.offset},"
-                f" outside of the replay's range from {s.start} to {s.end}: somebody moved it. Find out which records"
-                " the target has, and create a ReplayJob with another name that begins after them"
+                f"the committed offset of group {self._assignment.group} in {committed_as} is {position.offset}, "
+                f"which is outside the replay's range from {s.start} to {s.end}, so someone must have changed it. "
+                "Check which records the target contains, and create a ReplayJob with a different name whose range "
+                "starts after those records"
             )
         owner = self._assignment.owner(self._number)
         if position.offset < s.end:

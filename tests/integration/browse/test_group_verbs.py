@@ -51,14 +51,14 @@ async def test_a_rewind_waits_for_the_members_and_a_refusal_leaves_nothing(
         await commit(here, name, {TopicPartition(name, 0): 4})
 
         code, said = await run(here, f"group rewind {name}-typo --to Earliest")
-        assert (code, "has no committed position" in said, "delete" in said) == (1, True, False), said
+        assert (code, "has no committed offsets" in said, "delete" in said) == (1, True, False), said
         with ExitStack() as members:
             await asyncio.to_thread(members.enter_context, member(kafka, name, name))
             code, said = await run(here, f"group rewind {name} --to -3 --wait 0")
             assert (code, "has 1 member" in said, "--wait DURATION" in said) == (1, True, True), said
             assert all("deletionTimestamp" in job["metadata"] for job in await here.list("ReplayJob", API_VERSION))
             code, said = await run(here, f"group rewind {name} --to -3", members.close)
-        assert (code, "3 offsets back" in said) == (0, True), said
+        assert (code, "back by 3 offsets" in said) == (0, True), said
 
         client = Consumer({"bootstrap.servers": kafka.bootstrap, "group.id": name})
         (position,) = await asyncio.to_thread(client.committed, [ClientPartition(name, 0)], PATIENCE)

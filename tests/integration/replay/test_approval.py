@@ -218,7 +218,7 @@ async def test_while_nobody_answers_nothing_that_is_guarded_can_be_written_and_a
     key = await place.apply("ann", source, target)  # nobody knows by whom
     status = await reach_phase(here, key, "AwaitingApproval")
     plan = status["plan"]["hash"]
-    assert "needs 3 approvals by different people" in status["conditions"][0]["message"]
+    assert "needs 3 approvals from different people" in status["conditions"][0]["message"]
     for guarded in ({"approve": plan}, {"break_glass": "why"}, {"approved_by": FORGED % plan}, {"steered_by": "x"}):
         with pytest.raises(KubeError, match="failed calling webhook"):
             await place.annotate("dee", key, **guarded)
@@ -234,7 +234,7 @@ async def test_while_nobody_answers_nothing_that_is_guarded_can_be_written_and_a
     assert (broken.returncode, broken.stderr) == (0, "")
     status = await started(here, key)
     assert status["approval"]["brokenGlass"]["user"] == place.user("dee")
-    assert "broke the glass: the shop is down" in status["conditions"][0]["message"]
+    assert "used the break-glass override: the shop is down" in status["conditions"][0]["message"]
     assert [fact["fact"] for fact in await place.facts()][-2:] == ["GlassBroken", "Started"]
 
     # To revoke takes no verb, but who did it is recorded, and nobody else can say who it was.

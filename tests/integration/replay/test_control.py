@@ -126,7 +126,7 @@ async def test_cancelled_in_the_middle_it_stays_so_however_often_it_is_applied(
     await here.delete(key)
     await apply(here, source, target)
     status = await reach_phase(here, key, "Cancelled", restart=True)
-    assert f"after {len(copied):,} records. To copy the whole range again, " in status["conditions"][0]["message"]
+    assert f"after copying {len(copied):,} records. Applying the same spec again " in status["conditions"][0]["message"]
     assert (await job_of(here, key))[1] is None
     assert await whole(guarded, target) == copied
     await here.delete(key)
@@ -202,7 +202,7 @@ async def test_the_commands_write_tokens_that_self_heal_leaves_alone(
     for act, phase in (("suspend", "Suspended"), ("resume", "Running"), ("cancel", "Cancelled")):
         asked = await sluice(act, "replay")
         assert (asked.returncode, asked.stderr) == (0, "")
-        assert f"replay: asked to {act}" in asked.stdout
+        assert f"replay: {act} requested" in asked.stdout
         await apply(here, source, target)  # self-heal of a GitOps tool
         body = await here.body(key)
         assert f"sluice.dev/{act}" in body["metadata"]["annotations"]
@@ -211,7 +211,7 @@ async def test_the_commands_write_tokens_that_self_heal_leaves_alone(
         await reach_phase(here, key, phase)
     late = await sluice("resume", "replay")
     assert (late.returncode, late.stdout) == (1, "")
-    assert "has ended already (Cancelled)" in late.stderr
+    assert "has already finished (its phase is Cancelled)" in late.stderr
     watched = await sluice("watch", "replay")
     assert watched.returncode == 1
     assert "Cancelled" in watched.stdout

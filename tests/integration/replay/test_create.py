@@ -66,7 +66,7 @@ async def test_numbers_that_are_no_offsets_and_records_that_would_be_skipped_nee
     name = await consumed(here, kafka)  # offset 4 of 5
     for flags in (("--rewind", name, "--to"), ("--source", name, "--target", f"{name}-again", "--from")):
         code, said = await create(here, kubeconfig, *flags, "1706745600000")
-        assert (code, f"write {flags[-1]} 2024-02-01T00:00:00Z for the time" in said) == (2, True), said
+        assert (code, f"use {flags[-1]} 2024-02-01T00:00:00Z if you mean the time" in said) == (2, True), said
     code, said = await create(here, kubeconfig, "--rewind", name, "--to", "Latest")
     assert (code, f"skips up to 1 record that it hasn't read: 1 in {name}" in said) == (1, True), said
     assert await names(here) == []

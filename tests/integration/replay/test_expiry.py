@@ -56,7 +56,7 @@ async def test_positions_that_expire_while_no_operator_runs_end_it_and_the_rest_
     await annotate(there, key, "resume", "two")
     status = await reach_phase(there, key, "Failed", restart=True)
     assert await there.condition(key, "Failed") == ("True", "PositionLost")
-    assert "partition 0 is gone: it expired, or somebody reset" in status["conditions"][0]["message"]
+    assert "partition 0 no longer exists: it expired, or someone reset" in status["conditions"][0]["message"]
     assert await stopped(there, key)
     await there.delete(key)
     await there.settle(key)

@@ -58,7 +58,7 @@ async def test_a_dry_run_plans_and_moves_nothing(outside: World, kafka: KafkaClu
     key = await apply(outside, source, target, dryRun=True)
     status = await reach_phase(outside, key, "Planned")
     warnings = " ".join(status["plan"]["warnings"])
-    assert "as old as 2013-01-01" in warnings
+    assert "records are dated 2013-01-01" in warnings
     assert "zstd" in warnings
     expected = status["estimate"]
     assert (expected["records"], expected["lookedAt"], expected["seconds"]) == (100, 100, 1)
@@ -86,9 +86,9 @@ async def test_warnings_are_of_the_range_and_not_of_the_whole_log(outside: World
         key = await outside.apply("ReplayJob", name, spec)
         return " ".join((await reach_phase(outside, key, "Planned"))["plan"].get("warnings", ()))
 
-    assert "as old as 2013-01-01" in await warnings("old", 0, 2)
+    assert "records are dated 2013-01-01" in await warnings("old", 0, 2)
     present = await warnings("present", 1, 2)
-    assert "as old as" not in present
+    assert "records are dated" not in present
     assert "max.ms" not in present
     assert "message.timestamp.after.max.ms" in await warnings("future", 1, 3)
 

@@ -95,7 +95,7 @@ async def test_to_a_time_once_and_back(here: World, kafka: KafkaCluster, kubecon
     await rewind(here, name, to)  # self-heal of a GitOps tool
     status = await reach_phase(here, key, "Undone")
     assert (
-        "the group has consumed more records since then: 1 offset will be consumed again"
+        "the group has consumed more records since the Rewind, so 1 offset will be consumed again"
         in status["conditions"][0]["message"]
     )
     assert await committed(here, name) == at(name, 4, 0)
@@ -166,4 +166,4 @@ async def test_a_group_that_is_none_is_refused(here: World) -> None:
     assert (found.positions, found.mark) == ({}, None)
     key = await rewind(here, f"nobody-{here.namespace}", {"at": "Latest"})
     message = (await reach_phase(here, key, "Refused"))["conditions"][0]["message"]
-    assert "has no committed position" in message
+    assert "has no committed offsets" in message

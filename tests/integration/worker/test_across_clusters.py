@@ -162,7 +162,7 @@ async def test_each_record_comes_once_to_the_other_cluster_whoever_dies_and_noth
         patched.setattr(requests, "REQUEST_SECONDS", 1.0)
         error = (await here.reconcile(key))[key]
     assert isinstance(error, KafkaUnreachableError)
-    assert error.message.startswith(f"the source's cluster, MessagingCluster {here.namespace}/demo: ")
+    assert error.message.startswith(f"the source cluster, MessagingCluster {here.namespace}/demo: ")
     smaller(replay, transaction_bytes=2**20, buffer_bytes=2**20, fetch_bytes=2**20)  # a good deal larger again
     worker = replay.start()
     await asyncio.to_thread(source.start, 0)
@@ -216,7 +216,7 @@ async def test_a_read_only_kafka_can_be_copied_from_and_stays_as_it_is(
 
 
 async def test_what_is_no_other_cluster_is_refused(here: World) -> None:
-    with pytest.raises(InvalidError, match=r"target\.clusterRef names the source's cluster"):
+    with pytest.raises(InvalidError, match="target\\.clusterRef refers to the source's cluster"):
         await copy(here, {"topic": "copy", "clusterRef": {"name": "demo"}})
     key = await copy(here, {"topic": ORDERS, "clusterRef": {"name": "alias"}})
     assert "are the same Kafka cluster" in await refusal(here, key)

@@ -56,13 +56,13 @@ def test_a_source_that_lost_copied_records_ends_the_replay_and_one_that_only_res
         fill(kafka, source, 2000, start=5000)
         code, summary = with_end(replay, 2000).run()
         assert code == ExitCode.RANGE_LOST, summary
-        assert f"{source}-0: the records from offset 0 " in summary["error"]
+        assert f"{source}-0: the source lost the records from offset 0 " in summary["error"]
         assert len(read_back(kafka, target)[0]) == 1500
         assert replay.positions()[TopicPartition(source, 0)].offset == 1500
 
         code, summary = unread.run()
         assert code == ExitCode.RANGE_LOST, summary
-        assert f"{source}-0: the records that were to be copied from offset 0 on are gone" in summary["error"]
+        assert f"{source}-0: the source lost the planned records from offset 0 onward" in summary["error"]
 
 
 def taken_over(kafka: KafkaCluster, topic: str, node: int) -> None:

@@ -219,7 +219,9 @@ async def test_it_holds_while_a_group_is_behind_and_says_so(here: World, guarded
     assert status["progress"]["records"] == 1000
     # with the marker or not
     said = f"group {group} is 1,00[01] records behind; the replay continues when the lag is 350 or less"
-    assert re.fullmatch(rf"{said}\. The group has committed no position there yet: .*", status["progress"]["holding"])
+    assert re.fullmatch(
+        f"{said}\\. The group hasn't committed any offsets in these topics yet: .*", status["progress"]["holding"]
+    )
     assert len(records(await asyncio.to_thread(read_back, guarded, target))[0]) == 1000
     # What it sees of others is that, and no more.
     seen = {(acl.resource, acl.name, acl.operation) for acl in await acls(here.admin, run_of(here, key)[1])}
@@ -276,7 +278,7 @@ async def test_kafka_itself_holds_a_worker_that_keeps_to_no_limit(
 
     await eventually(holds)
     progress = (await here.status(key))["progress"]
-    assert re.fullmatch("the target's brokers throttle the replay, by [\\d,]+ ms", progress["holding"])
+    assert re.fullmatch("the target's brokers are throttling the replay by [\\d,]+ ms", progress["holding"])
     assert 1_000_000 < progress["bytes"] < 1_000 * count
     await steer(here, key, None, replay)  # which takes the quota away, too
     code, summary = await asyncio.to_thread(outcome, worker)

@@ -130,7 +130,7 @@ async def test_connects_dead_letters_go_back_to_where_they_come_from(
         0: [(b"b", b"2", (COUNT, b"1"))],
         1: [(None, b"6", (COUNT, b"1"))],
     }
-    assert "1 was left out, having reached spec.redrive.maxReplays" in status["conditions"][0]["message"]
+    assert "1 dead letter had reached spec.redrive.maxReplays and wasn't sent" in status["conditions"][0]["message"]
 
 
 def spring(topic: str, partition: int) -> Headers:

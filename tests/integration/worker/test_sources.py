@@ -328,7 +328,7 @@ def test_a_reader_is_told_that_records_which_it_has_read_were_replaced(unshared_
     log.lose_records()
     for others in (range(100, 105), range(105, 120)):  # the log ends before the reader's offset, and then after it
         log.append(others)
-        with pytest.raises(RangeLostError, match=f"{log.topic}-0: the records from offset 0 "):
+        with pytest.raises(RangeLostError, match=f"{log.topic}-0: the source lost the records from offset 0 "):
             read_once(log, 10, epochs=epochs)
     assert scan(log, 0, 20) == [pair_up(range(20), 100)], "a new reader gets the new records"
 

@@ -116,7 +116,7 @@ def test_a_transaction_that_hangs_in_the_source_is_named_and_not_waited_for(
     code, summary = beyond.run()
     assert code == ExitCode.GAVE_UP
     assert f"{source}-0 at offset 100 of 201" in summary["error"]
-    assert "a transaction may hold them back" in summary["error"]
+    assert "an open transaction may be blocking them" in summary["error"]
     hanging.abort_transaction(30)
     assert beyond.run()[0] == 0
     arrived(broker, source, target, "a transaction hung in the source")

@@ -158,8 +158,8 @@ def test_a_limit_that_is_lowered_while_it_copies_ends_it_with_whole_transactions
     on_kafka(broker, lambda admin: admin.alter_topic_configs({target: {"max.message.bytes": "1000"}}))
     code, summary = outcome(worker)
     assert code == ExitCode.REFUSED, summary
-    assert f"{target}-0 refuses records of {source}-0, offsets " in summary["error"]
-    assert "Raise max.message.bytes of the target. Then delete this ReplayJob and apply it again" in summary["error"]
+    assert f"{target}-0 rejects records of {source}-0, offsets " in summary["error"]
+    assert "Increase max.message.bytes of the target. Then delete this ReplayJob and apply it again" in summary["error"]
     assert 0 < target_as_committed(broker, replay) < count
 
     replay.limit(Rates())
@@ -182,7 +182,7 @@ def test_a_record_without_a_key_for_a_compacted_target_is_named_with_a_way_on(
     client.flush(PATIENCE)
     code, summary = make_replay(broker, tmp_path, source, target, compacted=(target,) if is_held else ()).run()
     assert code == ExitCode.REFUSED
-    assert f"{target}-0 refuses records of {source}-0, offset" in summary["error"]
+    assert f"{target}-0 rejects records of {source}-0, offset" in summary["error"]
     assert "(INVALID_RECORD)" in summary["error"]
     assert 'spec.select.key.regex: ".*"' in summary["error"]
 

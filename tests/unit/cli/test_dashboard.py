@@ -241,7 +241,7 @@ def test_shared_messages_name_the_pages_controls_and_leave_commands_alone():
     ("wrong", "said"),
     [
         ({"name": "Last Night"}, "such as last-night"),
-        ({"from": "yesterday"}, "is neither an offset"),
+        ({"from": "yesterday"}, "isn't valid. Use an offset"),
         ({"to": "tomorrow"}, "To tomorrow"),
         ({"namespace": "../x"}, "namespace"),
         ({"target": None}, "target"),
@@ -265,7 +265,7 @@ async def test_a_plan_comes_from_a_dry_run_of_the_whole_spec_which_is_deleted(as
 
 async def test_a_plan_that_does_not_come_says_so_and_leaves_no_dry_run(ask, objects, monkeypatch):
     monkeypatch.setattr(replay_routes, "_PLAN_SECONDS", 0)
-    assert (await ask("/api/plan", COPY))[:2] == (422, "the operator hasn't looked at it yet")
+    assert (await ask("/api/plan", COPY))[:2] == (422, "the operator hasn't processed it yet")
     assert objects.bodies == {}
 
 
@@ -313,7 +313,7 @@ async def test_an_approval_is_only_for_the_plan_and_the_object_on_the_screen(ask
     objects.status = {"phase": "AwaitingApproval", "plan": PLAN}
     await start(ask, COPY)
     approval = {"namespace": "shop", "name": "night", "uid": "uid-0", "act": "approve", "plan": "abc"}
-    assert "you named plan old" in (await ask("/api/act", approval | {"plan": "old"}))[1]
+    assert "you specified plan old" in (await ask("/api/act", approval | {"plan": "old"}))[1]
     assert (await ask("/api/act", approval | {"plan": ""}))[0] == 422
     assert "created again" in (await ask("/api/act", approval | {"uid": "earlier"}))[1]
     assert "annotations" not in objects.bodies["night"]["metadata"]
@@ -484,8 +484,8 @@ async def test_a_rewind_to_an_age_starts_at_the_time_that_its_manifest_shows(ask
     ("wrong", "said"),
     [
         ({"to": "1767225600"}, "write offset:1767225600, or 2026-01-01T00:00:00Z"),
-        ({"to": "yesterday"}, "To yesterday is neither"),
-        ({"to": " "}, "set To to the new position"),
+        ({"to": "yesterday"}, "To yesterday isn't valid"),
+        ({"to": " "}, "set To to specify where"),
         ({"name": "Back"}, "such as back"),
     ],
 )
@@ -538,7 +538,7 @@ async def test_a_replays_page_has_the_records_without_a_result_by_cause(ask, obj
     objects.status = {"phase": "Completed", "plan": plan, "progress": progress | {"expressionProblems": problems}}
     await start(ask, COPY | {"where": "value.id == 5"})
     shown = json.loads((await ask("/api/replay?namespace=shop&name=night"))[1])
-    assert shown["progress"] == "Completed, 2 records, 1 byte, 1 left out, 6 not evaluated"
+    assert shown["progress"] == "Completed, 2 records, 1 byte, 1 not selected, 6 not evaluated"
     assert "--where 'value.id == 5' --unevaluated All" in shown["listing"][1]
     assert [(one["text"], one["example"]) for one in shown["problems"]] == [
         ("6 aren't JSON (NotJSON)", "offset 17 of partition 1: it isn't JSON"),

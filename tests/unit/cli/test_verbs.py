@@ -189,7 +189,7 @@ def test_a_dry_run_and_a_redrive_of_nothing_leave_no_object(shop: Shop) -> None:
     assert (result.exit_code, result.stdout) == (0, "no dead letters are waiting in orders-dlq\n")
     shop.of_dry_run = {}
     result = run("group redrive billing --dry-run")
-    assert (result.exit_code, result.stderr) == (1, "there is no plan yet: the operator hasn't looked at it yet\n")
+    assert (result.exit_code, result.stderr) == (1, "there is no plan yet: the operator hasn't processed it yet\n")
     assert shop.specs("ReplayJob") == []
 
 

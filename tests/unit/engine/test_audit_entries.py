@@ -121,7 +121,7 @@ async def test_whoever_finds_the_log_shortened_says_so_in_an_event_a_metric_and_
     context, warnings = World.empty().context, []
     context.events = SimpleNamespace(publish=lambda _about, _type, _reason, message, **_: warnings.append(message))
     await write(context, Admin(retention_ms="1000"))
-    assert any("had retention.ms=1000, so entries may be missing" in one for one in warnings)
+    assert any("was set to retention.ms=1000, so audit entries may be missing" in one for one in warnings)
     assert failures(context, "FactsLost") == 1
     assert entries[-1]["fact"] == "FactsLost"
 
@@ -154,7 +154,7 @@ async def test_an_act_that_does_not_wait_for_the_log_says_what_is_not_recorded(e
     entry = AuditEntry(AuditFact.TOPIC_DELETED, {"message": "topic orders is deleted"})
     await context.audit.try_write([(CLUSTER, entry)], CLUSTER, admin)
     assert warnings == [
-        "the audit log lacks this entry: topic orders is deleted."
+        "this entry is missing from the audit log: topic orders is deleted."
         " Sluice can't write to topic sluice-replay-audit: no right"
     ]
     assert (entries, failures(context, "NotRecorded")) == ([], 1)

@@ -215,7 +215,7 @@ async def test_a_running_replay_loses_its_workers_and_rights_and_goes_on_with_th
     await replay.job.reconcile(2)
     assert replay.traces.acls
     put_cluster(replay, LOGIN, tenants=listed(**{JOB.namespace: "source"}))
-    assert "has no workers and no rights" in outside(await replay.job.expect_error())
+    assert "has no workers and no access to Kafka" in outside(await replay.job.expect_error())
     assert (replay.job.workers(), replay.traces.acls) == ([], set())
     put_cluster(replay, LOGIN)
     await replay.job.reconcile(2)
@@ -227,4 +227,4 @@ async def test_a_rewind_moves_no_group_of_another_tenant(monkeypatch: pytest.Mon
     world = add_rewind(make_replay_world(monkeypatch))
     put_cluster(world, {}, tenants=listed(others="billing"))
     world.job.apply(mode="Rewind", rewind={"group": "billing", "to": {"at": "Earliest"}})
-    assert "moves no position" in outside(await world.job.expect_error())
+    assert "doesn't move any offsets" in outside(await world.job.expect_error())

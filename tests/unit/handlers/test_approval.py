@@ -103,7 +103,7 @@ async def test_what_cannot_be_is_refused_before_anybody_is_asked() -> None:
     )
     assert "aaa" in str(await refused(rbac, job(approve="bbb"), job(requested_by="ann")))
     unplanned = {**job(), "status": {}}
-    assert "none yet" in str(await refused(rbac, job(approve="aaa"), unplanned))
+    assert "have a plan yet" in str(await refused(rbac, job(approve="aaa"), unplanned))
     assert rbac.asked == []
 
 
@@ -151,7 +151,7 @@ async def test_a_service_account_approves_only_if_the_chart_names_it(claim: dict
     old = job(requested_by="ann")
     error = await refused(rbac, job(requested_by="ann", **claim), old, account)
     assert (error.code, rbac.asked) == (403, [])
-    assert "add argocd/controller to the chart's value replays.approvingServiceAccounts" in str(error)
+    assert "add argocd/controller to the Helm value replays.approvingServiceAccounts" in str(error)
     named = ["argocd/controller"]
     found = await admitted(rbac, job(requested_by="ann", **claim), old, account, service_accounts=named)
     assert account in str(found)
@@ -165,7 +165,7 @@ async def test_a_replay_from_a_backup_comes_back_without_its_approvals() -> None
     found = await admitted(rbac, body, None, velero, warnings=warnings)
     assert found == {APPROVED_BY: None, GLASS_BROKEN_BY: None}
     assert "a new ReplayJob has no plan yet" in warnings[0]
-    assert "dee broke the glass at 2026 for an earlier ReplayJob" in warnings[1]
+    assert "dee set it at 2026 for an earlier ReplayJob" in warnings[1]
     assert rbac.asked == []
 
 

@@ -112,7 +112,7 @@ async def test_a_retention_that_somebody_shortened_is_put_back_and_told(
     admin = Admin(**config)
     said = await write(admin)
     ((key, value),) = config.items()
-    assert f"had {key.replace('_', '.')}={value}, so entries may be missing" in str(said)
+    assert f"was set to {key.replace('_', '.')}={value}, so audit entries may be missing" in str(said)
     assert (admin.config, [one["fact"] for one in written]) == (KEPT, ["Started", "FactsLost"])
 
 
@@ -124,7 +124,7 @@ async def test_that_everything_is_gone_from_it_is_told_and_stands_in_it(
         yield known.encode(), b"{}"
 
     monkeypatch.setattr(InternalTopic, "records", records)
-    assert ("those entries are lost" in str(await write(Admin()))) is lost
+    assert ("the earlier audit entries are lost" in str(await write(Admin()))) is lost
     assert await write(Admin()) is None
     assert [one["fact"] for one in written] == ["Started", *(["FactsLost"] if lost else []), "Started"]
 

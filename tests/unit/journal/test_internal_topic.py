@@ -153,5 +153,5 @@ async def test_a_read_that_gets_nothing_fails_rather_than_end_early(kafka, topic
     monkeypatch.setattr(internal_topic, "_STALLED_SECONDS", 0.01)
     fill(kafka, 1, 10)
     kafka.throttles, kafka.throttle_ms = True, 50
-    with pytest.raises(KafkaUnreachableError, match="no records from offset 0 on"):
+    with pytest.raises(KafkaUnreachableError, match="no records at offset 0"):
         await topic.read()

@@ -212,7 +212,7 @@ def test_an_override_may_not_end_before_the_range_starts(bound: str) -> None:
 def test_a_new_replay_does_not_read_what_kafka_and_sluice_keep_for_themselves(source: str) -> None:
     spec = {"clusterRef": {"name": "demo"}, "source": {"topic": source}, "target": {"topic": "b"}}
     (sentence,) = list_refusals(body("ReplayJob", "again", spec), None, ClusterView())
-    assert f"{source} holds internal records of Kafka or Sluice" in sentence
+    assert f"{source} is an internal topic of Kafka or Sluice" in sentence
     slower = body("ReplayJob", "again", {**spec, "pace": {"recordsPerSecond": 1}})
     assert list_refusals(slower, body("ReplayJob", "again", spec), ClusterView()) == [], "it was let in before"
     spec["source"] = {"topic": "__debezium-heartbeat.shop"}

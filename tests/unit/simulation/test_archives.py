@@ -229,7 +229,10 @@ def test_breaking_the_glass_begins_a_restore_without_approvals_and_the_audit_log
         entries = [record.value for batch in audit.batches if not batch.control for record in batch.records]
         assert any(b"no approver is awake" in entry and b"bob" in entry for entry in entries)
         (event,) = [one for one in simulation.find_notices(CLUSTER) if one.reason == "GlassBroken"]
-        assert (event.type, "bob broke the glass: no approver is awake" in event.text) == ("Warning", True)
+        assert (event.type, "bob used the break-glass override: no approver is awake" in event.text) == (
+            "Warning",
+            True,
+        )
         registry = simulation.operator.parts.metrics.registry
         assert registry.get_sample_value("sluice_replay_glass_broken_total", CLUSTER._asdict()) == 1
 

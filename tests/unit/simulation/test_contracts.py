@@ -87,7 +87,7 @@ def test_a_dry_run_shows_the_records_that_its_migration_then_writes(to, divisor)
         for name, flags, code in (("paid-trial", (), 0), ("paid", ("--records",), 3)):
             result = simulation.command("replay", "plan", name, "-n", "shop", *flags)
             assert (result.exit_code, "jane@" in result.output) == (code, False)
-            assert "no migrated record is shown" in result.output
+            assert "no migrated records are shown" in result.output
 
 
 def test_records_are_shown_with_the_versions_of_a_registry_as_the_plan_has_frozen_them():

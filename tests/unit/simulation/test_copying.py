@@ -71,7 +71,7 @@ def test_a_copy_says_that_all_records_of_one_partition_are_deleted(start):
         _empty(simulation, 4)
         spec = _make_spec({"from": start, "partitions": [3, 4]}, target={"topic": "wide"})
         simulation.copying.copy(spec=spec)
-        assert "the beginning of the range was already deleted" in simulation.copying.last.attempt.message
+        assert "Kafka had already deleted the beginning of the range" in simulation.copying.last.attempt.message
 
 
 def test_a_copy_by_time_says_that_its_beginning_is_deleted_if_the_log_starts_in_a_gap():
@@ -84,4 +84,4 @@ def test_a_copy_by_time_says_that_its_beginning_is_deleted_if_the_log_starts_in_
         simulation.copying.topics.delete_records("orders", 0, first.offset + 1)
         kafka.set_config("orders", {"cleanup.policy": "delete"})
         simulation.copying.copy(spec=_make_spec({"from": {"ago": "1h"}, "partitions": [0]}))
-        assert "the beginning of the range was already deleted" in simulation.copying.last.attempt.message
+        assert "Kafka had already deleted the beginning of the range" in simulation.copying.last.attempt.message

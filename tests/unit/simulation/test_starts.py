@@ -14,7 +14,9 @@ def test_a_rewind_to_a_time_reads_the_live_records_among_a_backfill(how):
         simulation.records.pass_time(time="3h")
         simulation.records.write(kind="live among a backfill")
         simulation.rewinds.rewind(to="10m", how=how)
-        assert "in events-0, records aren't in order of time: the group starts at offset 3 " in simulation.rewinds.words
+        assert (
+            "in events-0, records aren't in timestamp order: the group starts at offset 3 " in simulation.rewinds.words
+        )
         assert "rewind this partition to offset 29," in simulation.rewinds.words
 
 
@@ -29,13 +31,16 @@ def test_rewinds_and_start_positions_warn_of_deleted_and_undated_records_in_the_
         simulation.rewinds.rewind(to="-1m")
         simulation.groups.start(start="-1m")
         for words in (simulation.rewinds.words, simulation.groups.words):
-            assert "in events-0, events-1, records have no timestamp" in words
+            assert "in events-0, events-1, some records have no timestamp" in words
 
 
 def test_a_rewind_names_the_partitions_in_which_the_group_has_never_committed():
     with story("starts", 1) as simulation:
         simulation.rewinds.rewind(to="Earliest", scope="one topic", commits="not everywhere")
-        missed = "no position in events-1, events-2, and gets none, so it may never read up to 6 records there"
+        missed = (
+            "no committed offset in events-1, events-2, and the Rewind doesn't set one, so it may never read up to 6 "
+            "records there"
+        )
         assert missed in simulation.rewinds.words
 
 
@@ -73,7 +78,7 @@ def test_each_warning_about_deleted_records_names_the_archive_that_has_them():
         simulation.wait(5)
         [notice] = simulation.get_status(group)["notices"]
         for words in (notice["message"], *(attempt.words for attempt in attempts)):
-            assert "is deleted. Archive kafka/main still has records from there" in words
+            assert "is deleted. Archive kafka/main still contains some of the deleted records" in words
 
         acls = [{"resource": "Topic", "name": "orders", "operations": ["Read"]}]
         user = {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls}
@@ -81,7 +86,7 @@ def test_each_warning_about_deleted_records_names_the_archive_that_has_them():
         simulation.wait(65)
         for command in (("search", "orders", "--key", "key a"), ("tail", "orders")):
             notes = simulation.command("topic", *command, "--from", since, "-n", "shop").stderr
-            assert f"the range begins at {since}, but the beginning of partition 0 is deleted" in notes
+            assert f"the range starts at {since}, but the beginning of partition 0 is deleted" in notes
             assert "Archive kafka/main may still have records that Kafka has deleted" in notes
 
 
@@ -89,4 +94,7 @@ def test_a_search_by_time_says_that_it_leaves_undated_records_out():
     with story("looking", 1) as simulation:
         simulation.topics.produce(name="orders", age="undated", keys=True)
         notes = simulation.command("topic", "search", "orders", "--key", "key 1", "--from", "1h", "-n", "shop").stderr
-        assert "in partitions 0, 1, records have no timestamp: a range by time leaves them out" in notes
+        assert (
+            "in partitions 0, 1, some records have no timestamp, and a time range doesn't include those records"
+            in notes
+        )

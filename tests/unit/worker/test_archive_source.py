@@ -193,7 +193,7 @@ async def test_a_live_log_that_has_lost_archived_records_is_not_joined_to_them(s
     await source.store(0, 64)
     await source.grant()
     source.brokers.write_source((0, 0), (40, 1))
-    with pytest.raises(RangeLostError, match="from offset 40 on are gone from the source"):
+    with pytest.raises(RangeLostError, match="the source lost the records from offset 40 onward"):
         await source.run(leader_epochs=(1,))
     assert source.brokers.values == VALUES[:64]
 

@@ -228,7 +228,7 @@ async def test_a_worker_with_a_pace_gives_up_if_the_target_denies_all_its_writes
 async def test_a_target_whose_limit_was_lowered_has_whole_transactions_and_gets_the_rest_once_it_is_raised() -> None:
     async with Brokers(batches_per_fetch=1) as brokers:
         brokers.script(ProduceRequest, *([None] * 8), "MESSAGE_TOO_LARGE")
-        with pytest.raises(RefusedError, match=r"source-0, offsets .* Raise max\.message\.bytes"):
+        with pytest.raises(RefusedError, match=r"source-0, offsets .* Increase max\.message\.bytes"):
             await run(brokers)
         there = brokers.position.offset
         assert 0 < there < len(VALUES)

@@ -62,8 +62,8 @@ def test_records_that_were_shared_out_are_named_by_all_offsets_of_their_group() 
 def test_every_refusal_names_the_records_and_how_the_replay_goes_on(code: int) -> None:
     message = explain_refused_batch(code, "No.", PLACE, f"{SOURCE}-3, offset 5")
     assert message is not None
-    assert message.startswith(f"{PLACE} refuses records of {SOURCE}-3, offset 5: ")
-    assert " Kafka says: No. " in message
+    assert message.startswith(f"{PLACE} rejects records of {SOURCE}-3, offset 5: ")
+    assert " Kafka reports: No. " in message
     assert "delete this ReplayJob and apply it again" in message
 
 

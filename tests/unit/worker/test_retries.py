@@ -62,7 +62,7 @@ def test_a_worker_gives_up_when_nothing_has_moved_for_too_long(clock: Clock) -> 
     clock.now += STALL
     tried.check(DoubtError("connection lost"))
     clock.now += 1
-    with pytest.raises(UnreachableError, match="nothing moved for 101 s: connection lost"):
+    with pytest.raises(UnreachableError, match="no progress for 101 s: connection lost"):
         tried.check(DoubtError("connection lost"))
 
 

@@ -38,4 +38,4 @@ def test_it_stops_in_time_though_kafka_doesnt_answer(
         stopping.result().close()
     assert code == ExitCode.STOPPED
     assert json.loads(capsys.readouterr().out) == {"result": "stopped", "code": "STOPPED"}
-    assert "stopping without a last commit: Kafka didn't answer" in caplog.text
+    assert "stopping without a final commit: Kafka didn't respond" in caplog.text

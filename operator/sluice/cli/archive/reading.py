@@ -80,7 +80,7 @@ def _parse_bound(flag: str, text: str, named: str, now: datetime) -> ReadBound:
     try:
         found = parse_copy_bound(flag, text, named, now)
     except ValueError as error:
-        fail(str(error).replace(", nor snapshot:NAME, nor snapshot:GROUP@TIME", ""), 2)
+        fail(str(error).replace(", snapshot:NAME, or snapshot:GROUP@TIME", ""), 2)
     if "ago" in found:
         return ReadBound(time_ms=(now - _EPOCH) // _MILLISECOND - milliseconds(found["ago"]))
     if "time" in found:

@@ -88,7 +88,7 @@ def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | 
     try:
         bound = parse_copy_bound(flag, text, edge, now)
     except ValueError as error:
-        if "is neither an offset" not in str(error):
+        if "isn't valid. Use an offset" not in str(error):
             fail(escape_controls(str(error)), 2)
         fail(f"{flag} {escape_controls(text)} is no time: {_FORMS}{suggest_bound(text, now)}", 2)
     if "ago" in bound:

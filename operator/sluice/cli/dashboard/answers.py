@@ -33,7 +33,7 @@ _CONTROLS: Final = {
     "add another --run-id": "add a spec.runId to its manifest",
     "set spec.target.partitioning to ByKey (replay create --by-key)": 'choose "By key" under Partitions',
     "To try again, delete this ReplayJob and apply it again": "Then press Plan again",
-    "create another ReplayJob with the right name": "correct the name",
+    "create another ReplayJob with the correct topic name": "correct the name",
     "left out: topic search --unevaluated All lists them": "left out",
     "set spec.rewind.onlyBack": 'tick "Only move back"',
     "use --key-regex": 'use "Key matches"',

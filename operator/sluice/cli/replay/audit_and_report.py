@@ -73,12 +73,13 @@ def run_audit(
     """Print the audit log of a cluster, or one object's entries; return exit code 1 if there are none."""
     if not identity.named:
         return print_failure(
-            "the audit log needs credentials: set --user NAME (a User that may read the log), or --config FILE"
+            "reading the audit log requires credentials: set --user NAME (a User that may read the log), or --config "
+            "FILE"
         )
     wanted = job if job is None or "/" in job else f"{namespace or current_namespace(context)}/{job}"
     number = asyncio.run(_print(_stream_facts(identity, wanted, namespace, context), output))
     if not number and output is None:
-        typer.echo("the audit log has no entry for that" if job else "the audit log is empty", err=True)
+        typer.echo("the audit log has no entries for that object" if job else "the audit log is empty", err=True)
     return 0 if number else 1
 
 
@@ -122,28 +123,28 @@ def entry_of(fact: Fact) -> TimelineEntry:
     """Turn an entry of the audit log into a line of a timeline."""
     what = str(fact.get("fact"))
     at = fact.get("approvedAt") or fact.get("brokenAt") or fact.get("askedAt") or fact.get("at")
-    who = fact.get("by") or fact.get("requestedBy") or "somebody (who isn't known)"
+    who = fact.get("by") or fact.get("requestedBy") or "an unknown user"
     match what:
         case "Planned" if "rewind" in fact:
             group, moved = fact["rewind"].get("group"), len(fact.get("positions") or ())
-            text = f"{who} requested a Rewind of group {group}: {format_count(moved, 'position')} to move"
+            text = f"{who} requested a Rewind of group {group} in {format_count(moved, 'partition')}"
         case "Planned" if "restore" in fact:
-            text = f"{who} asked for a restore of {fact['restore']}"
+            text = f"{who} requested a restore of {fact['restore']}"
         case "Planned":
             parts = len(fact.get("partitions") or ())
-            text = f"{who} asked for {_describe_route(fact)}: {_size(fact.get('offsets', 0), parts)}"
+            text = f"{who} requested {_describe_route(fact)}: {_size(fact.get('offsets', 0), parts)}"
         case "Approved":
             text = f"{who} approved plan {fact.get('planHash')}"
         case "GlassBroken":
-            text = f"{who} broke the glass: {fact.get('reason')}"
+            text = f"{who} used the break-glass override: {fact.get('reason')}"
         case "Started":
             text = _describe_start(fact.get("approval"))
         case "Revoke":
-            text = f"{who} revoked its credentials: {fact.get('reason') or 'no reason was recorded'}"
+            text = f"{who} revoked the replay's credentials: {fact.get('reason') or 'no reason was recorded'}"
         case "PaceChanged":
-            text = f"{who} changed its pace: {fact.get('message')}"
+            text = f"{who} changed the replay's pace: {fact.get('message')}"
         case "Suspend" | "Resume" | "Cancel" | "Undo":
-            text = f"{who} asked for it"
+            text = f"requested by {who}"
         case _:
             counted = ""
             if "records" in fact:
@@ -154,7 +155,7 @@ def entry_of(fact: Fact) -> TimelineEntry:
 
 
 def _size(offsets: int, partitions: int) -> str:
-    return f"{format_count(offsets, 'offset')} of {format_count(partitions, 'partition')}"
+    return f"{format_count(offsets, 'offset')} in {format_count(partitions, 'partition')}"
 
 
 def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[TimelineEntry]:
@@ -168,8 +169,8 @@ def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[Timeli
         entries.append(TimelineEntry(_utc(status.plan.planned_at), "Planned", text))
     if status.rewind is not None:
         text = (
-            f"plan {status.rewind.hash}: {format_count(status.rewind.moved, 'position')} of group "
-            f"{job.spec.rewind.group}"
+            f"plan {status.rewind.hash}: move group {job.spec.rewind.group} in "
+            f"{format_count(status.rewind.moved, 'partition')}"
         )
         entries.append(TimelineEntry(_utc(status.rewind.planned_at), "Planned", text))
     if status.approval is not None:
@@ -178,7 +179,9 @@ def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[Timeli
             for signer in status.approval.approvers
         ]
         if (glass := status.approval.broken_glass) is not None:
-            entries.append(TimelineEntry(glass.at, "GlassBroken", f"{glass.user} broke the glass: {glass.reason}"))
+            entries.append(
+                TimelineEntry(glass.at, "GlassBroken", f"{glass.user} used the break-glass override: {glass.reason}")
+            )
     entries += [
         TimelineEntry(str(e.get("eventTime"))[:19] + "Z", f"Event {e.get('reason')}", str(e.get("note")))
         for e in events
@@ -218,9 +221,9 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
         phase = job.status.phase.value if job.status.phase else "Pending"
         print_lines(f"{namespace}/{name}: {what}, {phase} ({describe_after_phase(job)})")
     elif entries:
-        print_lines(f"{namespace}/{name}: its object is gone")
+        print_lines(f"{namespace}/{name}: the ReplayJob no longer exists")
     else:
-        return print_failure(f"neither Kubernetes nor the audit log has a ReplayJob {namespace}/{name}")
+        return print_failure(f"ReplayJob {namespace}/{name} wasn't found in Kubernetes or in the audit log")
     print_lines(*(f"{entry.at}  {entry.what}: {entry.text}" for entry in entries))
     if job is not None:
         print_lines(*describe_unevaluated(job, context))
@@ -259,7 +262,7 @@ def explain_unreadable_audit(identity: AuditIdentity, error: Exception) -> str:
     """The reason that the audit log can't be read."""
     if isinstance(error, KafkaError) and error.code == "TOPIC_AUTHORIZATION_FAILED":
         user = f"User {identity.user}" if identity.config is None else f"the user in {identity.config}"
-        return f"the audit log can't be read: {user} lacks the right. Give it an ACL for Read on topic {TOPIC}"
+        return f"the audit log can't be read: {user} isn't allowed to read it. Add an ACL for Read on topic {TOPIC}"
     return f"the audit log can't be read: {error}"
 
 
@@ -267,17 +270,17 @@ async def _events(kube: Kube, job: ReplayJob) -> list[dict[str, Any]]:
     try:
         events = await kube.list("events.k8s.io/v1", "Event", job.namespace)
     except ForbiddenError:
-        typer.echo("Events aren't shown, because you lack the right to list them", err=True)
+        typer.echo("Events aren't shown, because you don't have permission to list them", err=True)
         return []
     return [event for event in events if (event.get("regarding") or {}).get("uid") == job.uid]
 
 
 def _describe_start(approval: Mapping[str, Any] | None) -> str:
     if approval is None:
-        return "it begins; it needed no approval"
+        return "no approval was required"
     users = ", ".join(signer["user"] for signer in approval.get("approvers") or ()) or "nobody"
-    text = f"it begins; it needed {format_count(approval.get('needed', 0), 'approval')}, and was approved by {users}"
-    return f"{text}; THE GLASS WAS BROKEN" if approval.get("brokenGlass") else text
+    text = f"{format_count(approval.get('needed', 0), 'approval', 'were')} required; approved by {users}"
+    return f"{text}; THE BREAK-GLASS OVERRIDE WAS USED" if approval.get("brokenGlass") else text
 
 
 def _describe_route(fact: Fact) -> str:

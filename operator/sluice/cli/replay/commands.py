@@ -26,9 +26,11 @@ Start = Annotated[
     str | None,
     typer.Option(
         "--from",
-        help="Start of the range, inclusive: Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 "
-        "UTC), 6h or 7d (ago), snapshot:NAME, or snapshot:GROUP@TIME (where the group was then). For dead "
-        "letters also Waiting: the first that no Redrive has read.",
+        help=(
+            "Start of the range, inclusive. Use Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 UTC), "
+            "an age such as 6h or 7d, snapshot:NAME, or snapshot:GROUP@TIME (the group's offsets at that time). A "
+            "Redrive also accepts Waiting, which is the first dead letter that no Redrive has read."
+        ),
         show_default="Earliest",
     ),
 ]
@@ -36,8 +38,11 @@ End = Annotated[
     str | None,
     typer.Option(
         "--to",
-        help="End of the range, exclusive: Latest, or as for --from. With --rewind the new position of the "
-        "group: also Earliest, or +N or -N offsets from where it is.",
+        help=(
+            "End of the range, exclusive. Use Latest, or an offset, time, age or snapshot as for --from. With "
+            "--rewind, this is where the group is moved to, and can also be Earliest, or +N or -N offsets from the "
+            "current offset."
+        ),
         show_default="Latest",
     ),
 ]
@@ -46,13 +51,13 @@ AuditUser = Annotated[
     typer.Option(
         "--user",
         metavar="[NAMESPACE/]NAME",
-        help="User whose credentials read the audit log; it needs an ACL for Read.",
+        help="User whose credentials are used to read the audit log. It needs a Read ACL on the audit topic.",
     ),
 ]
 AuditConfig = Annotated[
     Path | None,
     typer.Option(
-        "--config", help="Instead of --user: file with librdkafka's configuration as JSON, as in Users' Secrets."
+        "--config", help="JSON file with a librdkafka configuration, as in a User's Secret. Use it instead of --user."
     ),
 ]
 
@@ -92,7 +97,10 @@ def report(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Print what happened to a replay, in order: from the audit log or, without it, from its status and Events."""
+    """Print the history of a replay in chronological order.
+
+    With --user or --config, the history comes from the audit log. Otherwise it comes from the status and Events.
+    """
     from sluice.cli.replay.audit_and_report import AuditIdentity, run_report
 
     raise typer.Exit(run_report(job, AuditIdentity(user, config), namespace, context, output.value if output else None))
@@ -103,14 +111,19 @@ def plan(
     output: Annotated[
         ManifestFormat | None,
         typer.Option(
-            "--output", "-o", help="Print the plan in a machine-readable format, as it is in the object's status."
+            "--output",
+            "-o",
+            help="Print the plan in a machine-readable format, as it appears in the ReplayJob's status.",
         ),
     ] = None,
     records: Annotated[
         bool | None,
         typer.Option(
             "--records/--no-records",
-            help="For a migration: read a few records with your own credentials, and show them before and after.",
+            help=(
+                "For a schema migration, read a few records with your own credentials, and show them before and after "
+                "the migration."
+            ),
             show_default="for a dry run",
         ),
     ] = None,
@@ -119,7 +132,7 @@ def plan(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Show the plan of a replay: the range of each partition or, for a Rewind, the old and the new position."""
+    """Show the plan of a replay: the range in each partition or, for a Rewind, the old and new offsets."""
     from sluice.cli.replay.plan_output import run_plan
 
     form = output.value if output else None
@@ -127,7 +140,10 @@ def plan(
 
 
 def watch(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Follow a replay to its end; exit code 0 if it completed, 1 if it failed, was refused or cancelled."""
+    """Show a replay's progress until it finishes.
+
+    The exit code is 0 if the replay completed, and 1 if it failed, was refused or was cancelled.
+    """
     from sluice.cli.replay.watch import run_watch
 
     raise typer.Exit(run_watch(job, namespace, context))
@@ -135,98 +151,144 @@ def watch(job: Job, namespace: Namespace = None, context: Context = None) -> Non
 
 def create(
     job: Job,
-    cluster: Annotated[str, typer.Option(help="The MessagingCluster: NAME, or NAMESPACE/NAME.")],
+    cluster: Annotated[str, typer.Option(help="MessagingCluster to use, as NAME or NAMESPACE/NAME.")],
     source: Annotated[str | None, typer.Option(help="Topic to read from.")] = None,
     target: Annotated[str | None, typer.Option(help="Topic to write to.")] = None,
     target_cluster: Annotated[
         str | None,
-        typer.Option(help="The MessagingCluster of the target, if it is another one: NAME, or NAMESPACE/NAME."),
+        typer.Option(
+            help=(
+                "MessagingCluster that contains the target topic, as NAME or NAMESPACE/NAME, if it differs from "
+                "--cluster."
+            )
+        ),
     ] = None,
     archive: Annotated[
         str | None,
         typer.Option(
-            metavar="NAME", help="Read from this Archive of the cluster, and the rest of the range from Kafka."
+            metavar="NAME",
+            help="Read records from this Archive of the cluster. The rest of the range is read from Kafka.",
         ),
     ] = None,
     topic_id: Annotated[
         str | None,
-        typer.Option(metavar="ID", help="With --archive: the id of --source, if several topics have had its name."),
+        typer.Option(
+            metavar="ID", help="With --archive, the topic id of --source. Set it if several topics have had that name."
+        ),
     ] = None,
     start: Start = None,
     end: End = None,
     rewind: Annotated[
-        str | None, typer.Option(metavar="GROUP", help="Copy nothing: move the positions of this consumer group.")
+        str | None,
+        typer.Option(
+            metavar="GROUP", help="Move the committed offsets of this consumer group instead of copying records."
+        ),
     ] = None,
     redrive: Annotated[
         str | None,
         typer.Option(
             metavar="FORMAT",
-            help="Send dead letters back to the topics that their headers name. Format of the headers: Connect,"
-            " Spring, Sluice, ShareGroup or SmallRye.",
+            help=(
+                "Send dead letters back to the topics that they came from. FORMAT is the format of their headers: "
+                "Connect, Spring, Sluice, ShareGroup or SmallRye."
+            ),
         ),
     ] = None,
     dead_letters_of: Annotated[
         str | None,
         typer.Option(
             metavar="GROUP",
-            help="Redrive this ConsumerGroup's dead letters: the waiting ones, unless you set a range or a selection."
-            " The ConsumerGroup provides the defaults for --redrive and --topic.",
+            help=(
+                "Send this ConsumerGroup's dead letters back. Only dead letters that no Redrive has read are sent, "
+                "unless you set a range or a filter. The ConsumerGroup provides the defaults for --redrive and --topic."
+            ),
         ),
     ] = None,
     topic: Annotated[
         list[str] | None,
         typer.Option(
-            help="Can be repeated. SOURCE=TARGET copies several topics, instead of --source and --target. With "
-            "--rewind, TOPIC: move positions only in this topic. With --redrive, ORIGIN: send back dead letters that "
-            "came from this topic; ORIGIN=TARGET sends them to TARGET instead."
+            help=(
+                "Topic to include; can be repeated. For a copy of several topics, use SOURCE=TARGET instead of "
+                "--source and --target. With --rewind, use TOPIC to move offsets only in that topic. With --redrive, "
+                "use ORIGIN to send back the dead letters that came from that topic, or ORIGIN=TARGET to send them to "
+                "another topic."
+            )
         ),
     ] = None,
     only_back: Annotated[
-        bool, typer.Option("--only-back", help="With --rewind: move positions back only, so that no record is skipped.")
+        bool,
+        typer.Option(
+            "--only-back", help="With --rewind, never move an offset forward, so that the group skips no records."
+        ),
     ] = False,
     yes: Annotated[
         bool,
         typer.Option(
             "--yes",
             "-y",
-            help="Don't ask before a Rewind skips unread records, records are written a second time, an empty flag is"
-            " ignored, or the replay waits for a missing topic.",
+            help=(
+                "Don't ask for confirmation, even if a Rewind skips unread records, records would be written a second "
+                "time, an empty flag is ignored, or the replay has to wait for a missing topic."
+            ),
         ),
     ] = False,
     read_to_end: selects.ReadToEnd = False,
     skip_expired: Annotated[
         bool,
-        typer.Option("--skip-expired", help="Go on with what is left if Kafka has deleted records that are needed."),
+        typer.Option(
+            "--skip-expired",
+            help="If Kafka has deleted some of the requested records, continue with the remaining records.",
+        ),
     ] = False,
     wait: Annotated[
         int | None,
         typer.Option(
             parser=parse_seconds,
             metavar="DURATION",
-            help="With --rewind: how long to wait until the group has no members: 10m, or seconds.",
+            help=(
+                "With --rewind, how long to wait for all members to leave the group, as a duration such as 10m or a "
+                "number of seconds."
+            ),
         ),
     ] = None,
     by_key: Annotated[
-        bool, typer.Option("--by-key", help="Choose each record's partition by its key, instead of keeping its number.")
+        bool,
+        typer.Option(
+            "--by-key", help="Choose each record's partition by its key, instead of keeping its partition number."
+        ),
     ] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only make a plan: nothing is copied or moved.")] = False,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Only make a plan, without copying records or moving offsets.")
+    ] = False,
     accept_reordering: Annotated[
         bool,
-        typer.Option("--accept-reordering", help="Accept that old values may come after newer ones in the target."),
+        typer.Option(
+            "--accept-reordering", help="Allow the replay even if it writes old values after newer ones in the target."
+        ),
     ] = False,
     allow_repeats_in: Annotated[
         list[str] | None,
-        typer.Option(metavar="TOPIC", help="Deliver records again in this AtMostOnce topic; can be repeated."),
+        typer.Option(
+            metavar="TOPIC",
+            help=(
+                "Allow records to be delivered again in this topic, although it is set to delivery: AtMostOnce. Can be "
+                "repeated."
+            ),
+        ),
     ] = None,
     run_id: Annotated[
-        str | None, typer.Option(help="A new id of your choice, to repeat a replay that was completed or cancelled.")
+        str | None,
+        typer.Option(
+            help="A new id of your choice, which lets you repeat a replay that has completed or was cancelled."
+        ),
     ] = None,
-    parallelism: Annotated[int | None, typer.Option(min=1, max=100, help="Workers.")] = None,
+    parallelism: Annotated[int | None, typer.Option(min=1, max=100, help="Number of worker pods.")] = None,
     records_per_second: Annotated[
-        int | None, typer.Option(min=1, help="Most records per second, of all workers together.")
+        int | None, typer.Option(min=1, help="Maximum number of records per second, for all workers together.")
     ] = None,
     bytes_per_second: Annotated[
-        int | None, typer.Option(min=1024, help="Most bytes of record batches per second.")
+        int | None,
+        typer.Option(min=1024, help="Maximum number of bytes of record batches per second, for all workers together."),
     ] = None,
     key: selects.Key = None,
     key_prefix: selects.KeyPrefix = None,
@@ -237,19 +299,24 @@ def create(
     is_hex: selects.Hex = False,
     exclude_replayed: selects.ExcludeReplayed = False,
     provenance: Annotated[
-        bool, typer.Option("--provenance", help="Add headers that say where each record comes from.")
+        bool, typer.Option("--provenance", help="Add headers that identify where each record was copied from.")
     ] = False,
     latest_per_key: Annotated[
-        bool, typer.Option("--latest-per-key", help="Only the last record of each key in the range.")
+        bool, typer.Option("--latest-per-key", help="Copy only the last record of each key in the range.")
     ] = False,
     skip_superseded: Annotated[
-        bool, typer.Option("--skip-superseded", help="Leave out records whose key has a newer one in the target.")
+        bool,
+        typer.Option(
+            "--skip-superseded", help="Skip a record if the target already contains a newer record with the same key."
+        ),
     ] = False,
     skip_present: Annotated[
         str | None,
         typer.Option(
-            help="Leave out records that the target has already, recognised by: provenance (the header that "
-            "--provenance adds), header:NAME, or field:value.ID."
+            help=(
+                "Skip records that are already in the target. Choose how they are recognized: provenance (the header "
+                "that --provenance adds), header:NAME, or field:value.ID."
+            )
         ),
     ] = None,
     where: selects.Where = None,
@@ -257,7 +324,7 @@ def create(
         str | None,
         typer.Option(
             metavar="WHAT",
-            help="Handle records for which --where can't be evaluated by: Fail, Exclude or Include.",
+            help="What to do with a record for which --where can't be evaluated: Fail, Exclude or Include.",
             show_default="Fail",
         ),
     ] = None,
@@ -265,16 +332,21 @@ def create(
         str | None,
         typer.Option(
             metavar="WHAT",
-            help="Validate values with the target's schema, and handle invalid ones by: Fail, Skip, or "
-            "DeadLetter=TOPIC.",
+            help=(
+                "Validate values against the target's schema, and choose what to do with an invalid record: Fail, "
+                "Skip, or DeadLetter=TOPIC."
+            ),
         ),
     ] = None,
     samples: Annotated[
         str | None,
         typer.Option(
             metavar="HOW",
-            help="Validate values, and report them as: Redacted or Full. With Full, the status has the contents of"
-            " invalid records and of a dry run's samples, for everybody who may read ReplayJobs.",
+            help=(
+                "Validate values, and choose how examples are reported: Redacted or Full. With Full, the status "
+                "includes the contents of invalid records and of a dry run's samples, which everyone who may read "
+                "ReplayJobs can see."
+            ),
             show_default="Redacted",
         ),
     ] = None,
@@ -282,15 +354,20 @@ def create(
         str | None,
         typer.Option(
             metavar="WHAT",
-            help="Keep: copy schema ids unchanged. Translate: write the ids of the target's registry. Migrate: write"
-            " values in the target's current schema.",
+            help=(
+                "How to handle schema ids. Keep copies them unchanged, Translate replaces them with the ids in the "
+                "target's registry, and Migrate converts values to the target's current schema."
+            ),
         ),
     ] = None,
     migration: Annotated[
         list[str] | None,
         typer.Option(
             metavar="FROM=CEL",
-            help="Can be repeated. With --schema Migrate: convert the values of version:N or id:N by this expression.",
+            help=(
+                "With --schema Migrate, convert the values of one schema with a CEL expression. FROM is version:N or "
+                "id:N. Can be repeated."
+            ),
         ),
     ] = None,
     output: ManifestOutput = None,
@@ -299,7 +376,8 @@ def create(
 ) -> None:
     """Create a replay, or print its manifest for Git with -o yaml.
 
-    Exit code 1 if it isn't created, and 2 if a number could be an offset or a time and there is no terminal to ask on.
+    The exit code is 1 if the replay isn't created. It is 2 if a number could be either an offset or a time, and the
+    command can't ask you because it isn't running in a terminal.
     """
     from sluice.cli.replay.create import ReplayFlags, SelectionFlags, run_create
 
@@ -361,25 +439,28 @@ def approve(
         str | None,
         typer.Option(
             metavar="REASON",
-            help="Start without the approvals that the replay needs; an Event and the audit log record it.",
+            help=(
+                "Start the replay without its required approvals. The reason is recorded in an Event and in the audit "
+                "log."
+            ),
         ),
     ] = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Approve the plan of a replay that somebody else requested."""
+    """Approve the plan of a replay that someone else requested."""
     from sluice.cli.replay.control import run_approve
 
     raise typer.Exit(run_approve(job, break_glass, plan, namespace, context))
 
 
 def suspend(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Stop a replay's workers. The replay keeps its positions, and continues when it is resumed."""
+    """Stop a replay's workers temporarily. The replay keeps its progress, and continues when you resume it."""
     _act("suspend", job, namespace, context)
 
 
 def resume(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Continue a suspended replay from its positions, with the same plan."""
+    """Continue a suspended replay from where it stopped, with the same plan."""
     _act("resume", job, namespace, context)
 
 
@@ -390,11 +471,16 @@ def cancel(job: Job, namespace: Namespace = None, context: Context = None) -> No
 
 def revoke(
     job: Job,
-    reason: Annotated[str, typer.Option(help="Reason; it is shown, and kept in the audit log.")],
+    reason: Annotated[
+        str,
+        typer.Option(
+            help="Why the credentials are revoked. The reason is shown in the status and recorded in the audit log."
+        ),
+    ],
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Revoke a replay's credentials at once, whatever its workers do, and cancel the replay."""
+    """Revoke a replay's credentials immediately, even if its workers don't respond, and cancel the replay."""
     from sluice.cli.replay.control import run_act
     from sluice.plan.replay.control import ControlAct
 
@@ -402,9 +488,9 @@ def revoke(
 
 
 def undo(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Put a group back to where it was before a completed Rewind.
+    """Move a consumer group back to the offsets that it had before a completed Rewind.
 
-    This is possible only one time, and only while the group has no members.
+    You can undo a Rewind only once, and only while the group has no members.
     """
     _act("undo", job, namespace, context)
 

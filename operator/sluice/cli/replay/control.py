@@ -24,12 +24,17 @@ from sluice.plan.replay.control import ControlAct
 KIND: Final = "ReplayJob"
 _EFFECTS: Final = {
     ControlAct.SUSPEND: (
-        "its workers stop, and its positions are kept; kubectl sluice replay resume {name} lets it go on"
+        "the workers will stop and keep their positions. To continue, run kubectl sluice replay resume {name}"
     ),
-    ControlAct.RESUME: "its workers go on from their committed positions",
-    ControlAct.CANCEL: "its workers stop and don't start again; copied records stay in the target",
-    ControlAct.REVOKE: "its workers lose all rights, stop, and don't start again; copied records stay in the target",
-    ControlAct.UNDO: "the group goes back to where it was; kubectl sluice replay watch {name} follows it",
+    ControlAct.RESUME: "the workers will continue from their committed positions",
+    ControlAct.CANCEL: "the workers will stop permanently, and records that were already copied remain in the target",
+    ControlAct.REVOKE: (
+        "the workers will lose all access to Kafka and stop permanently, and records that were already copied remain "
+        "in the target"
+    ),
+    ControlAct.UNDO: (
+        "the group will return to its previous offsets. To follow the progress, run kubectl sluice replay watch {name}"
+    ),
 }
 
 
@@ -37,7 +42,7 @@ def run_act(act: ControlAct, name: str, namespace: str | None, context: str | No
     """Annotate a ReplayJob to suspend, resume, cancel, revoke or undo it; return exit code 1 if that is refused."""
     text = new_request_token() if reason is None else reason.strip()
     if not text:
-        return print_failure(f"set --reason: the audit log keeps why {name} was revoked")
+        return print_failure(f"set --reason, so that the audit log records why {name} was revoked")
     return _request_act(act, text, name, namespace, context)
 
 
@@ -51,12 +56,13 @@ async def run_approve(kube: Kube, name: str, reason: str | None, plan: str | Non
     await annotate_resource(kube, job, approval_annotation(job.annotations, plan_hash, reason))
     if reason is not None:
         typer.echo(
-            f"{name}: the glass is broken: the replay starts without the approvals that it needs, and the "
-            "audit log records that"
+            f"{name}: break-glass override set. The replay starts without its required approvals, and the audit log "
+            "records the override"
         )
     else:
         typer.echo(
-            f"{name}: plan {plan_hash} is approved; kubectl sluice replay watch {name} -n {namespace} follows it"
+            f"{name}: plan {plan_hash} approved. To follow the replay, run kubectl sluice replay watch {name} -n "
+            f"{namespace}"
         )
     return 0
 
@@ -80,7 +86,7 @@ async def _request_act(kube: Kube, act: ControlAct, text: str, name: str, namesp
     if (refusal := explain_needless_act(act, job)) is not None:
         return print_failure(refusal)
     await annotate_resource(kube, job, {act.annotation: text})
-    typer.echo(f"{name}: asked to {act.value}; {_EFFECTS[act].format(name=f'{name} -n {namespace}')}")
+    typer.echo(f"{name}: {act.value} requested; {_EFFECTS[act].format(name=f'{name} -n {namespace}')}")
     return 0
 
 
@@ -88,7 +94,7 @@ def explain_needless_act(act: ControlAct, job: ReplayJob) -> str | None:
     """The reason that suspending, resuming, cancelling, revoking or undoing this replay has no effect, or None."""
     if act is ControlAct.REVOKE and job.spec.mode is Mode.REWIND:
         cancel = f"kubectl sluice replay cancel {job.name} -n {job.namespace}"
-        return f"{job.name} is a Rewind, which has no credentials of its own: {cancel}"
+        return f"{job.name} is a Rewind, which has no credentials to revoke. To stop it, run {cancel}"
     if act is ControlAct.RESUME and job.paused and _explain_ended(job, act.value) is None:
         return (
             f"{job.name} is paused by an annotation. To continue, remove it: kubectl annotate replayjob.sluice.dev "
@@ -97,12 +103,15 @@ def explain_needless_act(act: ControlAct, job: ReplayJob) -> str | None:
     if act is not ControlAct.UNDO or job.deleting:
         return _explain_ended(job, act.value)
     if job.spec.mode is not Mode.REWIND:
-        return f"{job.name} copies records, which can't be undone: only a Rewind can"
+        return f"{job.name} copies records, and a copy can't be undone. Only a Rewind can be undone"
     phase = job.status.phase
     if phase is ReplayPhase.UNDONE:
-        return f"{job.name} is undone already: a Rewind can be undone once"
+        return f"{job.name} was already undone, and a Rewind can be undone only once"
     if phase not in (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED):
-        return f"{job.name} isn't completed ({phase.value if phase else 'Pending'}), so there is nothing to undo"
+        return (
+            f"{job.name} hasn't completed (its phase is {phase.value if phase else 'Pending'}), so there is nothing to "
+            "undo"
+        )
     return None
 
 
@@ -110,9 +119,9 @@ def _explain_ended(job: ReplayJob, act: str) -> str | None:
     if job.deleting:
         return f"{job.name} is being deleted, so there is nothing to {act}"
     if job.status.phase in ENDED:
-        return f"{job.name} has ended already ({job.status.phase.value}), so there is nothing to {act}"
+        return f"{job.name} has already finished (its phase is {job.status.phase.value}), so there is nothing to {act}"
     if job.spec.dry_run:
-        return f"{job.name} is a dry run, which moves nothing, so there is nothing to {act}"
+        return f"{job.name} is a dry run, which changes nothing, so there is nothing to {act}"
     return None
 
 
@@ -123,12 +132,12 @@ def explain_refused_approval(job: ReplayJob, plan: str | None) -> str | None:
         return refusal
     if status.plan_hash is None:
         plan = f"kubectl sluice replay plan {job.name} -n {job.namespace}"
-        return f"{job.name} has no plan yet, so there is nothing to approve: {plan}"
+        return f"{job.name} has no plan yet, so there is nothing to approve. To see why, run {plan}"
     if plan is not None and plan != status.plan_hash:
         return (
-            f"you named plan {plan}, but the plan of {job.name} is {status.plan_hash}. To read it: kubectl sluice"
-            f" replay plan {job.name}"
+            f"you specified plan {plan}, but the plan of {job.name} is {status.plan_hash}. To review it, run kubectl "
+            f"sluice replay plan {job.name}"
         )
     if status.phase not in (ReplayPhase.PLANNED, ReplayPhase.AWAITING_APPROVAL, ReplayPhase.SUSPENDED):
-        return f"{job.name} has begun already, so there is nothing to approve"
+        return f"{job.name} has already started, so there is nothing to approve"
     return None

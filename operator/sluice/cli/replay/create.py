@@ -177,12 +177,12 @@ async def _create(
     there = f"{request.name} -n {body['metadata']['namespace']}"
     if request.dry_run:
         typer.echo(
-            f"{request.name}: created as a dry run; kubectl sluice replay plan {there} shows its plan. To run the"
-            f" replay, delete the dry run (kubectl delete replayjob.sluice.dev {there}) and repeat this command"
-            " without --dry-run"
+            f"{request.name}: created as a dry run. To see its plan, run kubectl sluice replay plan {there}. To run "
+            f"the replay, delete the dry run (kubectl delete replayjob.sluice.dev {there}) and repeat this command "
+            "without --dry-run"
         )
     else:
-        typer.echo(f"{request.name}: created; kubectl sluice replay watch {there} follows it")
+        typer.echo(f"{request.name}: created. To follow its progress, run kubectl sluice replay watch {there}")
     return 0
 
 
@@ -251,21 +251,28 @@ def replay_manifest(request: ReplayFlags) -> dict[str, Any]:
 def _reference(flag: str, text: str) -> dict[str, str]:
     named = text.split("/")
     if len(named) > 2 or not all(named):
-        raise ValueError(f"{flag} {text} is neither NAME nor NAMESPACE/NAME")
+        raise ValueError(f"{flag} {text} isn't valid: use NAME or NAMESPACE/NAME")
     return {"name": named[-1], **({"namespace": named[0]} if len(named) == 2 else {})}
 
 
 def _requested_spec(request: ReplayFlags) -> dict[str, Any]:
     if request.target_cluster is not None and request.target is None and not request.topics:
-        raise ValueError("--target-cluster is the cluster of --target: set both, or neither")
+        raise ValueError(
+            "--target-cluster specifies the cluster of the target topic, so it requires --target or --topic"
+        )
     if request.dead_letters_of is not None and (request.source is not None or request.rewind is not None):
-        raise ValueError("--dead-letters-of names the source of a Redrive: leave out --source and --rewind")
+        raise ValueError("--dead-letters-of specifies the source of a Redrive: leave out --source and --rewind")
     if request.rewind is not None and request.redrive is not None:
         raise ValueError("set only one of --rewind and --redrive")
     if request.topic_id is not None and (request.archive is None or request.source is None):
-        raise ValueError("--topic-id is the id of --source in --archive: set these too, or leave it out")
+        raise ValueError(
+            "--topic-id identifies the --source topic in an archive, so it requires both --source and --archive"
+        )
     if request.rewind is not None and request.archive is not None:
-        raise ValueError("a group reads only what Kafka has: leave out --archive, or copy with --source and --target")
+        raise ValueError(
+            "a consumer group can't be rewound into an archive, because it reads only from Kafka: leave out "
+            "--archive, or copy the records with --source and --target"
+        )
     if (request.schema or request.migrations) and (request.rewind is not None or request.redrive is not None):
         raise ValueError("--schema and --migration work only for a copy: leave them out")
     if request.by_key and (request.rewind is not None or request.redrive is not None):
@@ -302,7 +309,7 @@ def _schema_fields(request: ReplayFlags) -> dict[str, Any]:
     migrations = []
     for text in request.migrations:
         if (match := re.fullmatch(r"(version|id):(\d+)=(.+)", text, re.ASCII | re.DOTALL)) is None:
-            raise ValueError(f"--migration {text} is neither version:N=CEL nor id:N=CEL")
+            raise ValueError(f"--migration {text} isn't valid: use version:N=CEL or id:N=CEL")
         migrations.append({f"from{match[1].capitalize()}": int(match[2]), "cel": match[3]})
     schema = {} if request.schema is None else {"schema": request.schema.capitalize()}
     return schema | ({"migrations": migrations} if migrations else {})
@@ -312,14 +319,15 @@ def _parse_topic_pair(text: str, *, same: bool) -> tuple[str, str]:
     """Parse ``SOURCE=TARGET``. With ``same`` (the target is in another cluster), the target's name is optional."""
     source, separator, target = text.partition("=")
     if not separator and not same:
-        raise ValueError(f"--topic {text} has no target: write {text}=TARGET")
+        raise ValueError(f"--topic {text} has no target: use {text}=TARGET")
     return source, target if separator else source
 
 
 def _redrive_spec(request: ReplayFlags, form: str) -> dict[str, Any]:
     if (request.source or request.dead_letters_of) is None or not request.topics:
         raise ValueError(
-            "set --source to the topic with the dead letters, and --topic to each topic that they may come from"
+            "set --source to the dead-letter topic, and add --topic for each topic that the dead letters may have "
+            "come from"
         )
     if request.target is not None:
         raise ValueError(
@@ -352,17 +360,17 @@ def _wants_waiting(request: ReplayFlags) -> bool:
         return request.dead_letters_of is not None and request.end is None and not selects
     waiting = request.start.capitalize() == WAITING
     if waiting and request.redrive is None:
-        raise ValueError(f"--from {WAITING} works only with --redrive or --dead-letters-of: set another start")
+        raise ValueError(f"--from {WAITING} works only with --redrive or --dead-letters-of: choose a different start")
     return waiting
 
 
 def _rewind_spec(request: ReplayFlags, group: str) -> dict[str, Any]:
     if request.source is not None or request.target is not None or request.start is not None:
-        raise ValueError("with --rewind nothing is copied: leave out --source, --target and --from")
+        raise ValueError("--rewind doesn't copy records: leave out --source, --target and --from")
     if request.end is None:
         raise ValueError(
-            "set --to to the new position of the group: Earliest, Latest, an offset, a time, 6h or 7d (ago), "
-            "+N, -N, snapshot:NAME, or snapshot:@TIME"
+            "set --to to specify where the group is moved to: Earliest, Latest, an offset, a time, an age such as 6h "
+            "or 7d, +N, -N, snapshot:NAME, or snapshot:@TIME"
         )
     if request.read_to_end:
         raise ValueError("--read-to-end works only when records are copied: leave it out")
@@ -413,7 +421,7 @@ def parse_skip_present(text: str) -> Mapping[str, str]:
         return {"by": "Provenance"}
     kind, _, name = text.partition(":")
     if kind not in ("header", "field") or not name:
-        raise ValueError(f"--skip-present {text} is neither provenance, header:NAME nor field:value.ID")
+        raise ValueError(f"--skip-present {text} isn't valid: use provenance, header:NAME or field:value.ID")
     return {"by": kind.capitalize(), kind: name}
 
 

@@ -61,7 +61,7 @@ def run_plan(
     migrates = job.spec.target_ is not None and job.spec.target_.schema_ is TargetSchema.MIGRATE
     is_asked = bool(records or (records is None and (user or config)))
     if is_asked and not migrates:
-        return print_note(f"{name} migrates no records, so leave out --records, --user and --config", 2)
+        return print_note(f"{name} doesn't migrate records, so leave out --records, --user and --config", 2)
     is_usual = (
         records is None and job.spec.dry_run and not output and not (status.estimate and status.estimate.migrated)
     )
@@ -83,11 +83,11 @@ def _read_migrated(job: ReplayJob, plan: ReplayPlan, flags: AccessFlags) -> list
 
     try:
         if not (found := asyncio.run(read_migrated_records(job, plan, flags))):
-            print_note("no migrated record is shown, since the replay selects none of the values that were sampled")
+            print_note("no migrated records are shown, because the replay selects none of the sampled values")
     except typer.Exit:
         print_note(
-            "so no migrated record is shown. A dry run with spec.validation.samples: Full (--samples Full) puts some"
-            " into its status, where everybody who may read ReplayJobs can see them"
+            "as a result, no migrated records are shown. A dry run with spec.validation.samples: Full (--samples "
+            "Full) stores some examples in its status, where everyone who may read ReplayJobs can see them"
         )
         return []
     return found
@@ -126,14 +126,14 @@ def _reword_wait(job: ReplayJob, line: str) -> str:
     """The operator advises a Rewind to wait for the group's members, even if it does so already."""
     if job.status.rewind is None or not (seconds := job.spec.rewind.wait_for_inactive_seconds):
         return line
-    waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop them"
+    waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop the members"
     return re.sub("stop the members first, or set .*", waits, line)
 
 
 def describe_ready(job: ReplayJob) -> str:
     """Reason and message of the replay's condition Ready, or a note that the condition is still missing."""
     ready = find_condition(job, ConditionType.READY)
-    return f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
+    return f"{ready.reason}: {ready.message}" if ready else "the operator hasn't processed it yet"
 
 
 def describe_after_phase(job: ReplayJob) -> str:
@@ -143,19 +143,22 @@ def describe_after_phase(job: ReplayJob) -> str:
 
 def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = None) -> Iterator[str]:
     """A replay's plan in sentences: range, size, schemas, pace and warnings."""
-    yield f"{source} → {target}, frozen {found.planned_at:%Y-%m-%d %H:%M:%S %Z} (plan {found.hash})"
+    yield f"{source} → {target}, planned {found.planned_at:%Y-%m-%d %H:%M:%S %Z} (plan {found.hash})"
     if found.from_time or found.to_time:
         start = found.from_time.isoformat() if found.from_time else "the beginning"
         end = found.to_time.isoformat() if found.to_time else "the end"
-        yield f"records with a timestamp from {start} to before {end}"
+        yield f"records with a timestamp from {start} up to, but not including, {end}"
     if any(partition.from_time or partition.to_time for partition in found.partitions):
-        yield "records by their timestamps, which differ from partition to partition: status.plan.partitions has them"
+        yield (
+            "records are selected by timestamp, and the time range differs between partitions (see "
+            "status.plan.partitions)"
+        )
     offsets = f"{format_count(found.offsets, 'offset')} in {format_count(len(found.partitions), 'partition')}"
     yield f"at most {format_count(found.offsets, 'record')} ({offsets})"
     if (left := describe_unread_offsets(found)) is not None:
         yield left
     for topic in found.topics or ():
-        yield f"  {topic.offsets:,} of {topic.source}, to {topic.target}"
+        yield f"  {format_count(topic.offsets, 'offset')} from {topic.source} to {topic.target}"
     for route in found.destinations or ():
         how = (
             f"by key over its {format_count(route.partitions, 'partition')}" if route.by_key else "by partition number"
@@ -185,7 +188,7 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
             yield from _describe_changes(mapping)
     if pace is not None:
         long = format_duration(found.offsets // pace.records_per_second) if pace.records_per_second else None
-        yield f"pace: {pace}" + (f"; at that pace the whole range takes {long}" if long else "")
+        yield f"pace: {pace}" + (f"; at this pace, the whole range takes {long}" if long else "")
     for warning in found.warnings:
         yield f"warning: {warning}"
 
@@ -196,7 +199,7 @@ def _describe_changes(mapping: SchemaMapping) -> Iterator[str]:
             yield f"    {title}: {', '.join(names)}"
     yield from (f"    {note}" for note in mapping.notes or ())
     if mapping.unlisted:
-        yield f"    and {format_count(mapping.unlisted, 'more change')}, for which the plan has no room"
+        yield f"    and {format_count(mapping.unlisted, 'more change')}, omitted to keep the plan small"
 
 
 def migrated_lines(records: Sequence[MigratedRecord]) -> Iterator[str]:
@@ -229,11 +232,13 @@ def plan_table(found: ReplayPlan) -> str:
 
 def estimate_lines(found: ReplayEstimate, *, included: bool = False) -> Iterator[str]:
     """The estimate of a dry run, in sentences. ``included`` is the result of `selects_unevaluated`."""
-    text = f"it would write about {format_count(found.records, 'record')} and {format_count(found.bytes, 'byte')}"
+    text = (
+        f"the replay would write about {format_count(found.records, 'record')} and {format_count(found.bytes, 'byte')}"
+    )
     if found.seconds is not None:
         whole = found.seconds + _START_SECONDS
         text += ", in under a minute" if whole < 60 else f", in about {format_duration(whole)}"
-    yield f"{text} (estimated from {format_count(found.looked_at, 'record')} from all over the range)"
+    yield f"{text} (estimated from {format_count(found.looked_at, 'record')} sampled across the range)"
     if found.invalid:
         yield f"about {format_count(found.invalid, 'record', 'are')} invalid"
     yield from describe_problems(found.expression_problems or (), included=included, estimated=True)
@@ -264,12 +269,12 @@ def _show_content(text: str | None, size: str) -> str:
 def rewind_lines(group: str, found: RewindStatus) -> Iterator[str]:
     """The plan of a Rewind in sentences."""
     yield f"group {group}, planned {found.planned_at:%Y-%m-%d %H:%M:%S %Z} (plan {found.hash})"
-    ways = f"{format_count(found.backward, 'offset')} back, {format_count(found.forward, 'offset')} ahead"
-    yield f"{format_count(found.moved, 'position', 'move')}: {ways}"
+    ways = f"{format_count(found.backward, 'offset')} back and {format_count(found.forward, 'offset')} forward in total"
+    yield f"the group is moved in {format_count(found.moved, 'partition')}: {ways}"
     if found.moved > len(found.positions):
-        yield f"shown: {format_count(len(found.positions), 'position')} that move furthest"
+        yield f"the table shows only the {format_count(len(found.positions), 'partition')} with the largest moves"
     if found.snapshot:
-        yield f"the former positions are kept as snapshot:{found.snapshot}"
+        yield f"the previous offsets are saved as snapshot:{found.snapshot}"
     for warning in found.warnings:
         yield f"warning: {warning}"
 

@@ -80,7 +80,10 @@ async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = Fal
         try:
             await kube.delete(body["apiVersion"], KIND, metadata["namespace"], name)
         except KubeError as error:
-            typer.echo(f"{name}, a dry run, is left for the operator to delete: {error}", err=True)
+            typer.echo(
+                f"the temporary dry run {name} couldn't be deleted, and the operator will delete it later: {error}",
+                err=True,
+            )
 
 
 async def has_offset(kube: Kube, body: Mapping[str, Any], offset: int) -> bool:
@@ -104,10 +107,10 @@ def ask_offset_or_time(flag: str, number: int, meant: str) -> str:
         typer.Exit: there is nobody to ask.
     """
     offset = f"{OFFSET}{number}"
-    typer.echo(f"{flag} {number} isn't known as an offset, and may be the time {meant}", err=True)
+    typer.echo(f"{flag} {number} doesn't match a known offset, and may be the time {meant}", err=True)
     if not is_interactive():
-        fail(f"write {flag} {meant} for the time, or {flag} {offset} for the offset", 2)
-    return meant if typer.confirm(f"Is the time {meant} meant?", default=None, err=True) else offset
+        fail(f"use {flag} {meant} if you mean the time, or {flag} {offset} if you mean the offset", 2)
+    return meant if typer.confirm(f"Did you mean the time {meant}?", default=None, err=True) else offset
 
 
 async def may_create(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -> bool:
@@ -124,7 +127,7 @@ async def may_create(kube: Kube, body: Mapping[str, Any], *, has_warned: bool) -
     job = await plan_dry_run(kube, body, whole=is_copy, waits=not is_copy)
     if is_copy and (missing := _describe_missing(job)) is not None:
         print_warnings([missing.partition(": create it")[0]])
-        return typer.confirm("Create the replay all the same, and let it wait?", err=True)
+        return typer.confirm("Create the replay anyway, and let it wait?", err=True)
     if may_skip and _is_skipping(job):
         return _confirm_skips(job, body)  # which shows the whole plan
     if not has_warned:
@@ -142,16 +145,16 @@ async def warn_if_blocked(kube: Kube, body: Mapping[str, Any]) -> None:
         try:
             found = await kube.get(body["apiVersion"], KIND, namespace, name)
         except KubeError as error:  # the replay exists, so the command has succeeded
-            print_warnings([f"{name} can't be read, so it is unknown whether it can begin: {error}"])
+            print_warnings([f"{name} was created, but can't be read back to check whether it can start: {error}"])
             return
         job: ReplayJob | None = parse(found) if found else None
         if job is None or find_condition(job, ConditionType.READY) is not None or time.monotonic() > until:
             break
         await asyncio.sleep(_POLL_SECONDS)
     if job is not None and (missing := _describe_missing(job)) is not None:
-        print_warnings([f"{name} can't begin yet: {missing}"])
+        print_warnings([f"{name} can't start yet: {missing}"])
     elif job is not None and job.status.phase is ReplayPhase.REFUSED:
-        print_warnings([f"{name} is refused: {add_flag_names(describe_after_phase(job))}"])
+        print_warnings([f"{name} was refused: {add_flag_names(describe_after_phase(job))}"])
 
 
 def _describe_missing(job: ReplayJob) -> str | None:
@@ -162,8 +165,8 @@ def _describe_missing(job: ReplayJob) -> str | None:
 
 def confirm_empty_flags(flags: Sequence[str], *, asks: bool) -> bool:
     """Warn that empty flags leave no record out. If it ``asks`` and there is a terminal, the user has to agree."""
-    print_warnings(f"{flag} is empty, so it is ignored and leaves no record out" for flag in flags)
-    return not (flags and asks and is_interactive()) or typer.confirm("Go on without it?", err=True)
+    print_warnings(f"{flag} is empty, so it is ignored and doesn't filter any records" for flag in flags)
+    return not (flags and asks and is_interactive()) or typer.confirm("Continue without this filter?", err=True)
 
 
 def _may_skip_records(spec: Mapping[str, Any]) -> bool:
@@ -186,15 +189,17 @@ def _confirm_skips(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     """Whether the user agrees to a Rewind that may skip records."""
     rewind, name = job.status.rewind, body["metadata"]["name"]
     if rewind is None:
-        typer.echo(f"{name}: Sluice can't tell whether the group would skip records: {describe_ready(job)}", err=True)
+        typer.echo(
+            f"{name}: Sluice can't determine whether the group would skip records: {describe_ready(job)}", err=True
+        )
     else:
         for line in rewind_lines(body["spec"]["rewind"]["group"], rewind):
             typer.echo(line.replace("set spec.rewind.onlyBack", "add --only-back"), err=True)
     if is_interactive():
-        return typer.confirm("Create it?", err=True)
+        return typer.confirm("Create the Rewind anyway?", err=True)
     typer.echo(
-        f"{name}: not created, because the group may skip records. To accept that, add --yes; to move positions back"
-        " only, add --only-back",
+        f"{name}: not created, because the group may skip records. To accept that, add --yes; to move offsets only "
+        "backward, add --only-back",
         err=True,
     )
     return False
@@ -218,7 +223,7 @@ def _confirm_dead_letters(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     if job.status.plan is None:
         if waiting or job.status.phase in ENDED:
             return True  # the Redrive's own condition says why it waits or is refused
-        lines = [f"Sluice can't tell whether dead letters would be sent a second time: {describe_ready(job)}"]
+        lines = [f"Sluice can't determine whether dead letters would be sent a second time: {describe_ready(job)}"]
     else:
         lines = find_repeats(job.status.plan)
     if not lines:
@@ -226,11 +231,11 @@ def _confirm_dead_letters(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     for line in lines:
         typer.echo(f"{name}: {line}", err=True)
     if is_interactive():
-        return typer.confirm("Create it?", err=True)
-    other = "set --from to an offset behind them" if waiting else f"set --from {WAITING}"
+        return typer.confirm("Create the Redrive anyway?", err=True)
+    other = "set --from to an offset after them" if waiting else f"set --from {WAITING}"
     typer.echo(
-        f"{name}: not created, because dead letters may be sent a second time. To accept that, add --yes; to leave"
-        f" them out, {other}",
+        f"{name}: not created, because dead letters may be sent a second time. To accept that, add --yes; to skip "
+        f"them, {other}",
         err=True,
     )
     return False
@@ -241,4 +246,4 @@ def _confirm_repeats(job: ReplayJob, body: Mapping[str, Any]) -> bool:
     lines = find_repeats(job.status.plan) if job.status.plan else []
     for line in lines:
         typer.echo(f"{body['metadata']['name']}: {line}", err=True)
-    return not lines or typer.confirm("Create it?", err=True)
+    return not lines or typer.confirm("Create the replay anyway?", err=True)

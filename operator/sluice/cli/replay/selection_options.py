@@ -6,35 +6,62 @@ from typing import Annotated
 
 import typer
 
-Key = Annotated[list[str] | None, typer.Option("--key", help="Only records with this key; can be repeated.")]
+Key = Annotated[list[str] | None, typer.Option("--key", help="Select only records with this key. Can be repeated.")]
 KeyPrefix = Annotated[
-    list[str] | None, typer.Option("--key-prefix", help="Only keys with this prefix; can be repeated.")
+    list[str] | None,
+    typer.Option("--key-prefix", help="Select only records whose key starts with this prefix. Can be repeated."),
 ]
 KeyRegex = Annotated[
-    str | None, typer.Option("--key-regex", help="Only keys in which this regular expression (RE2) matches.")
+    str | None,
+    typer.Option(
+        "--key-regex", help="Select only records whose key contains a match of this regular expression (RE2)."
+    ),
 ]
-KeyShare = Annotated[str | None, typer.Option("--key-share", help="Only this percentage of all keys: 10, or 10-20.")]
+KeyShare = Annotated[
+    str | None,
+    typer.Option(
+        "--key-share", help="Select only a share of all keys, as a percentage (10) or a range of percentages (10-20)."
+    ),
+]
 Header = Annotated[
     list[str] | None,
     typer.Option(
-        "--header", help="Only records with this header: NAME, or NAME=VALUE. If repeated, records need all of them."
+        "--header",
+        help=(
+            "Select only records with this header, given as NAME or NAME=VALUE. If you repeat the flag, a record must "
+            "have all of the headers."
+        ),
     ),
 ]
 Text = Annotated[
     str | None,
-    typer.Option("--text", help="Only records whose value contains these bytes (UTF-8), as grep -F finds them."),
+    typer.Option("--text", help="Select only records whose value contains this text (as UTF-8 bytes), like grep -F."),
 ]
 Hex = Annotated[
     bool,
     typer.Option(
-        "--hex", help="A key, prefix, header's value or text that begins with 0x is bytes, as tail shows them."
+        "--hex",
+        help=(
+            "Treat a key, prefix, header value or text that starts with 0x as hexadecimal bytes, the way topic tail "
+            "prints them."
+        ),
     ),
 ]
 Where = Annotated[
     str | None,
-    typer.Option("--where", metavar="CEL", help="Only records for which this expression (CEL) is true: value.a > 1."),
+    typer.Option(
+        "--where",
+        metavar="CEL",
+        help="Select only records for which this CEL expression is true, for example: value.a > 1.",
+    ),
 ]
 ExcludeReplayed = Annotated[
-    bool, typer.Option("--exclude-replayed", help="Leave out records that a replay has written, by their headers.")
+    bool,
+    typer.Option("--exclude-replayed", help="Skip records whose provenance headers show that a replay wrote them."),
 ]
-ReadToEnd = Annotated[bool, typer.Option("--read-to-end", help="If --to is a time: read each partition to its end.")]
+ReadToEnd = Annotated[
+    bool,
+    typer.Option(
+        "--read-to-end", help="If --to is a time, read each partition to its end, so that no late record is missed."
+    ),
+]

@@ -65,13 +65,13 @@ def describe_ending(job: ReplayJob) -> str:
         text += f", {format_count(status.progress.records, 'record')}, {format_count(status.progress.bytes, 'byte')}"
         now = status.progress
         left_out = (
-            (count_unmatched(now, included=selects_unevaluated(job.spec)), "left out"),
+            (count_unmatched(now, included=selects_unevaluated(job.spec)), "not selected"),
             (now.unevaluated, "not evaluated"),
             (now.superseded, "superseded"),
-            (now.present, "present already"),
+            (now.present, "already present"),
             (now.invalid, "invalid"),
             (now.exhausted, "replayed too often"),
-            (now.unroutable, "without a way back"),
+            (now.unroutable, "unroutable"),
             (now.unresolvable, "pointing to deleted records"),
             (now.expired, "offsets deleted before they were copied"),
         )
@@ -117,8 +117,8 @@ def _describe_state(job: ReplayJob) -> str:
     if progress is None:
         return describe_after_phase(job)
     if ready is not None and job.status.phase is ReplayPhase.SUSPENDED:
-        return f"{progress.percent} %: {ready.message}"
-    return f"{progress.percent} %, {describe_progress(job)}"
+        return f"{progress.percent}%: {ready.message}"
+    return f"{progress.percent}%, {describe_progress(job)}"
 
 
 def describe_progress(job: ReplayJob) -> str:
@@ -131,7 +131,7 @@ def describe_progress(job: ReplayJob) -> str:
         ready = find_condition(job, ConditionType.READY)
         return f"{records}, suspended{f': {ready.message}' if ready else ''}"
     if now.holding is not None:
-        return f"{records}, holding: {now.holding}"
+        return f"{records}, waiting: {now.holding}"
     rate = f", {now.records_per_second:,}/s" if now.percent < 100 else ""
     return records + rate + (f", {format_duration(now.seconds_left)} left" if now.seconds_left else "")
 

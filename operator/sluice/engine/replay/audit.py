@@ -38,7 +38,7 @@ _AUDITED_FIELDS: Final = {
     "pace",
 }
 _FINAL_FACTS: Final = {
-    AuditFact.COMPLETED: "was completed",
+    AuditFact.COMPLETED: "completed",
     AuditFact.CANCELLED: "was cancelled",
     AuditFact.STARTED: "started",
 }
@@ -152,9 +152,9 @@ class ReplayAudit:
         for fact, words in _FINAL_FACTS.items():
             if fact in did and not (never_began and fact is AuditFact.STARTED):
                 return (
-                    f"according to audit topic {AUDIT}, a replay with this name and spec {words} at {did[fact]}, but"
-                    f" its entry is missing from ledger topic {LEDGER}. Running it again could duplicate records. To"
-                    " run it anyway, delete this ReplayJob and apply it with another spec.runId"
+                    f"according to the audit log (topic {AUDIT}), a replay with this name and spec {words} at "
+                    f"{did[fact]}, but its entry is missing from ledger topic {LEDGER}. Running it again could "
+                    "duplicate records. To run it anyway, delete this ReplayJob and apply it with another spec.runId"
                 )
         return None
 
@@ -166,7 +166,9 @@ class ReplayAudit:
             entries = tuple(replace(entry, detail={**entry.detail, "traceId": trace_id}) for entry in entries)
         cluster = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
         admin = await context.clusters.connect(destination_cluster(job.spec), job.namespace)
-        await context.audit.write(job, cluster, admin, entries, "the replay's next step waits until it is recorded")
+        await context.audit.write(
+            job, cluster, admin, entries, "the replay can't continue until its next step is recorded"
+        )
 
 
 def _entry(job: ReplayJob, fact: AuditFact, plan: str, detail: Mapping[str, Any], distinct: str = "") -> AuditEntry:

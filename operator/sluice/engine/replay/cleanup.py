@@ -95,8 +95,8 @@ async def _revoke_in_cluster(context: Context, job: ReplayJob, side: WorkerClust
     key = cluster_key(side.cluster, job.namespace)
     if await is_gone_or_deleting(context, API_VERSION, key):
         message = (
-            "%s: %s was deleted. If its Kafka still runs, delete the ACLs and credentials there of all users whose"
-            " names begin with %s"
+            "%s: %s was deleted. If that Kafka cluster is still running, delete the ACLs and credentials of all its "
+            "users whose names start with %s"
         )
         logger.warning(message, job.key, key, run_name_of(job))
         return None
@@ -139,8 +139,8 @@ async def _warn_of_kept_login(context: Context, job: ReplayJob, side: WorkerClus
         return
     cluster = cluster_key(side.cluster, job.namespace)
     message = (
-        f"{cluster} is read-only, so {login.user}, the login of this replay's workers, stays in its Kafka with its"
-        " ACLs. To remove it, use Kafka's own tools"
+        f"{cluster} is read-only, so Sluice can't remove user {login.user}, which this replay's workers used, or its "
+        "ACLs. Remove them with Kafka's own tools"
     )
     logger.warning("%s: %s", job.key, message)
     context.events.publish(job, "Warning", Reason.READ_ONLY, message)

@@ -50,14 +50,14 @@ async def stop_if_read_only(context: Context, job: ReplayJob) -> ClusterStop | N
     stopped = await delete_worker_job(context.kube, objects_of(job))
     if stopped or job.status.start_time is not None:
         state = (
-            "Its workers are stopped. They continue from their committed positions, which Kafka keeps for a limited"
-            " time (offsets.retention.minutes, 7 days unless set),"
+            "The workers are stopped, and Kafka keeps their committed positions for a limited time "
+            "(offsets.retention.minutes, 7 days by default). The replay continues from those positions"
         )
     else:
-        state = "It begins"
+        state = "The replay starts"
     message = (
-        f"{key} is read-only, so this replay can't write there. {state} when its spec.external.readOnly"
-        " is false. To see the replay's plan before that, create a ReplayJob with spec.dryRun: true"
+        f"{key} is read-only, so this replay can't write to it. {state} when you set the cluster's "
+        "spec.external.readOnly to false. To see the plan in the meantime, create a ReplayJob with spec.dryRun: true"
     )
     return ClusterStop(WaitingError(Reason.READ_ONLY, message, _READ_ONLY_SECONDS))
 
@@ -95,18 +95,18 @@ class RefusedNamespaces:
                 await self._revoke_and_fence(job)
             except (KafkaError, WaitingError) as error:
                 refused.message += (
-                    f". Its workers may still have their rights in Kafka, and Sluice tries again to remove them:"
-                    f" {error.message}"
+                    ". The replay's workers may still have their ACLs in Kafka, and Sluice keeps trying to remove "
+                    f"them: {error.message}"
                 )
                 refused.retry_after = _RETRY_SECONDS
                 return ClusterStop(refused, is_complete=False)
             self._without_rights[job.key] = job.uid
-            message = f"its workers were stopped and have lost their rights in Kafka, since {refused.message}"
+            message = f"the replay's workers were stopped and their ACLs were removed, because {refused.message}"
             self._context.events.publish(job, "Warning", refused.reason, message)
         refused.message += (
-            ". Until then this replay has no workers and no rights. After that, it continues from its committed"
-            " positions. Don't wait too long: Kafka deletes these after offsets.retention.minutes (by default 90 days"
-            " in clusters that Sluice runs, and 7 days elsewhere), and then the replay fails"
+            ". Until then, this replay has no workers and no access to Kafka. Afterwards it continues from its "
+            "committed positions, unless Kafka has deleted them, in which case it fails. Kafka deletes them after "
+            "offsets.retention.minutes (by default 90 days in clusters that Sluice runs, and 7 days elsewhere)"
         )
         return ClusterStop(refused)
 

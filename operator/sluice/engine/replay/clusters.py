@@ -42,7 +42,7 @@ def worker_clusters(job: ReplayJob) -> tuple[WorkerCluster, ...]:
 
 def _label(role: str, cluster: ClusterReference, job: ReplayJob) -> str:
     key = cluster_key(cluster, job.namespace)
-    return f"the {role}'s cluster, {key.kind} {key.namespace}/{key.name}"
+    return f"the {role} cluster, {key.kind} {key.namespace}/{key.name}"
 
 
 async def connect_kafkas(context: Context, job: ReplayJob) -> ReplayClusters:

@@ -37,11 +37,13 @@ _UNMOVED_FOR: Final = timedelta(hours=6)
 _ASKED_SECONDS: Final = 1.0
 """Between two checks for new requests while a replay is reconciled."""
 _WITHOUT_SPEC: Final[Mapping[Wanted, str]] = {
-    Wanted.RUN: "Its workers continue with the plan that they have; to stop them, suspend, cancel or revoke the replay",
+    Wanted.RUN: "Its workers continue with their existing plan. To stop them, suspend, cancel or revoke the replay",
     Wanted.SUSPEND: "Its workers are suspended",
-    Wanted.CANCEL: "Its workers are stopped; the rest of the cancellation waits until the spec can be read",
-    Wanted.REVOKE: "Its workers are stopped, and their credentials deleted. Whether Kafka still has ACLs for them is"
-    " checked when the spec can be read",
+    Wanted.CANCEL: "Its workers are stopped, and the cancellation finishes once the spec can be read",
+    Wanted.REVOKE: (
+        "Its workers are stopped, and their credentials are deleted. Once the spec can be read, Sluice checks whether "
+        "they still have ACLs in Kafka"
+    ),
 }
 
 

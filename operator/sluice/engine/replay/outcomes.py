@@ -96,7 +96,7 @@ async def fail_replay(job: ReplayJob, current: ReplayPass, decision: ReplayDecis
         try:
             positions = await fence_workers(context, job, current.kafkas.target, plan)
         except KafkaUnreachableError as error:
-            message = f"{decision.message}; its progress isn't known yet: {error.message}"
+            message = f"{decision.message}; the replay's final progress can't be read yet: {error.message}"
             raise KafkaUnreachableError(message, code=error.code) from error
         if is_copy_complete(plan, positions):
             return await complete_replay(job, current)
@@ -176,8 +176,8 @@ async def _explain_recreated_topics(current: ReplayPass, job: ReplayJob, entry: 
     if missing := sorted(set(targets) - set(descriptions)):
         raise WaitingError(
             Reason.TOPIC_NOT_FOUND,
-            f"a replay of this name and spec was completed at {entry.at}, and topic {missing[0]}, to which it copied,"
-            " doesn't exist any more: create it as a Topic",
+            f"a replay with this name and spec completed at {entry.at}, but its target, topic {missing[0]}, no longer "
+            "exists: create it with a Topic object",
             _TOPIC_RETRY_SECONDS,
         )
     if (why := explain_recreated_target(targets, descriptions, entry.at, entry.counts.records)) is not None:

@@ -128,7 +128,9 @@ class ReplayJobReconciler:
             job, stopped = await self._stop_workers(job)
             if stopped is not None:
                 raise stopped
-        if outside := find_tenant_error(self._context, job, "Until then this replay reads and writes nothing"):
+        if outside := find_tenant_error(
+            self._context, job, "Until then, this replay doesn't read or write any records"
+        ):
             raise outside
         if not job.spec.sources:
             return await self._run(job, [starting.freeze_source], self._context)
@@ -146,7 +148,9 @@ class ReplayJobReconciler:
             raise KafkaUnreachableError(message, code=error.code) from error
         except ArchiveError as error:
             reason, message = explain_archive_error(error)
-            raise WaitingError(reason, f"the replay waits, since its archive can't be read: {message}") from error
+            raise WaitingError(
+                reason, f"the replay is waiting, because its archive can't be read: {message}"
+            ) from error
 
     async def _advance(self, job: ReplayJob) -> Outcome:
         context = self._context

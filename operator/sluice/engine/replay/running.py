@@ -241,7 +241,11 @@ class RunningReplays:
                 await self._jobs.start(workers_of(job), work)
             case ReplayStep.RESUME if not suspended:
                 await suspend_worker_job(self._context.kube, objects_of(job), on=False)
-                publish_replay_event(self._context, job, "resumed: the workers go on from their committed positions")
+                publish_replay_event(
+                    self._context,
+                    job,
+                    "the replay was resumed, and its workers continue from their committed positions",
+                )
             case _:
                 pass
         offsets = {place: position.offset for place, position in positions.items()}
@@ -318,7 +322,7 @@ class RunningReplays:
             notes = list(grant.notes) if repaced else []
             if grant.lost and not repaced and not suspended:  # (for another pace they may need more than they had)
                 lost = ", ".join(grant.lost)
-                notes.append(f"somebody deleted credentials of its workers ({lost}): Sluice has created them again")
+                notes.append(f"someone deleted part of the workers' access ({lost}), and Sluice has restored it")
             for note in notes:
                 publish_replay_event(self._context, job, note, "Warning")
         if not repaced and not suspended:
@@ -328,7 +332,7 @@ class RunningReplays:
         if repaced:
             await self._jobs.set_pace(workers, worker_rates(job.spec).to_json())
             running.pace = job.spec.pace
-            publish_replay_event(self._context, job, f"its pace was changed: {in_words(job.spec.pace)}")
+            publish_replay_event(self._context, job, f"the replay's pace was changed: {in_words(job.spec.pace)}")
 
     async def _audit_pace(self, job: ReplayJob) -> None:
         """Write a changed pace to the audit log before workers get it, also if no operator ran when it was changed."""
@@ -370,7 +374,8 @@ async def _apply_parallelism(job: ReplayJob, current: ReplayPass, entry: LedgerE
     }
     await hand_over_positions(admin, context.fence, run_name_of(job), given, written_topics(job.spec))
     message = (
-        f"spec.parallelism is {job.spec.parallelism}: the rest of the replay is distributed among the workers again"
+        f"spec.parallelism is now {job.spec.parallelism}, so the remaining partitions are redistributed among the "
+        "workers"
     )
     publish_replay_event(context, job, message)
     return entry

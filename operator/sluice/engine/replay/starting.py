@@ -56,8 +56,8 @@ from sluice.schema.schema import Schemas
 
 _GROUP_RETRY_SECONDS: Final = 5.0
 _OTHER_CONSENTS: Final = (
-    "the replay had begun with another ReplayJob, and this one has other fields that need approval (such as"
-    " validation.samples or source.onExpired); "
+    "the replay was started by an earlier ReplayJob, and this ReplayJob changes fields that need approval (such as "
+    "validation.samples or source.onExpired); "
 )
 logger = logging.getLogger(__name__)
 
@@ -259,7 +259,7 @@ async def _restore_entry(context: Context, job: ReplayJob, ledger: Ledger) -> Le
     approved = hash_consents(job.spec) if begun else None
     entry = replace(_build_entry(context, job, state, job.status.plan), schemas=schemas, consents=approved)
     await ledger.write(entry)
-    message = "its entry was missing from the ledger topic: Sluice has written it again from status.plan"
+    message = "the replay's entry was missing from the ledger topic, and Sluice has restored it from status.plan"
     publish_replay_event(context, job, message, "Warning")
     return entry
 

@@ -78,7 +78,9 @@ def _build_conditions(job: ReplayJob, report: ReplayReport, now: datetime) -> li
         case ReplayStanding.COMPLETE:
             return conditions.ready_conditions(job, now, message, reason=reason, own=own(ConditionType.COMPLETE))
         case ReplayStanding.TO_BE_UNDONE:
-            complete = make_condition(ConditionType.COMPLETE, True, Reason.COMPLETED, "it will be undone")
+            complete = make_condition(
+                ConditionType.COMPLETE, True, Reason.COMPLETED, "the Rewind completed, and is about to be undone"
+            )
             return conditions.reconciling_conditions(job, now, reason, message, own=[complete])
         case ReplayStanding.FAILED:
             return conditions.stalled_conditions(job, now, reason, message, own=own(ConditionType.FAILED))

@@ -94,8 +94,8 @@ class AuditService:
             for about, entry in entries:
                 if self.is_unwritten(about, entry):
                     message = (
-                        f"the audit log lacks this entry: {entry.detail['message']}. Sluice can't write to topic"
-                        f" {TOPIC}: {why}"
+                        f"this entry is missing from the audit log: {entry.detail['message']}. Sluice can't write to "
+                        f"topic {TOPIC}: {why}"
                     )
                     self._warn(about, cluster, Reason.NOT_RECORDED, message)
 

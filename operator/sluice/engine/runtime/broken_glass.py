@@ -20,7 +20,7 @@ def report_broken_glass(context: Context, resource: AnyResource, approval: Repla
     """
     if approval is None or approval.broken_glass is None:
         return
-    message = f"plan {approval.plan_hash} begins {describe_broken_glass(approval)}"
+    message = f"plan {approval.plan_hash} is starting {describe_broken_glass(approval)}"
     logger.warning("%s: %s", resource.key, message)
     # A write that fails is retried, and must not count a second time.
     if context.events.publish(resource, "Warning", Reason.GLASS_BROKEN, message):

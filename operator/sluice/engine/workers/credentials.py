@@ -116,7 +116,7 @@ class WorkerCredentials:
         # Before the first workers, a Secret of this name may be somebody else's, who would know the password in it.
         trusted = existing_secret if workers.has_started else None
         credentials = await self._ensure_files(workers, admin, route, trusted)
-        lost = [*credentials.lost, *(["its Secret"] if existing_secret is None else [])]
+        lost = [*credentials.lost, *(["their Secret"] if existing_secret is None else [])]
         notes = [credentials.note] if credentials.note else []
         if credentials.own:
             if side.commits:
@@ -135,7 +135,7 @@ class WorkerCredentials:
                 notes.append(describe_open_kafka(workers.kind.noun))
             more = await _set_acls(admin, credentials.user, wanted - (refused or set()))
             # On a Kafka that is open without ACLs, more are needed as others get some: that is no loss.
-            lost += ["rights"] if more and not credentials.fresh and refused is None else []
+            lost += ["their ACLs"] if more and not credentials.fresh and refused is None else []
         files = dict(credentials.files)
         if workers.kind.is_traced and side.commits:  # here, since headers are secret and running workers see changes
             files |= self._context.traces.build_worker_files(objects.uid)
@@ -191,7 +191,7 @@ class WorkerCredentials:
             min(login.due, now + CHECK_EVERY),
             login.since,
             login.fresh,
-            ("its password in Kafka",) if login.lost else (),
+            ("their password in Kafka",) if login.lost else (),
         )
 
     @property
@@ -212,7 +212,7 @@ class WorkerCredentials:
             facts = inspect_certificate(pair, authority.cert_pem)
             logger.info("%s: created a client certificate that is valid for %s", name, self._lifetime)
         if facts is None:
-            raise AuthorityError("a certificate that was just made can't be read")
+            raise AuthorityError("a newly issued certificate can't be read")
         return pair, facts.not_after - half
 
 
@@ -351,8 +351,8 @@ def _login_settings(route: AccessRoute, made: CredentialFiles) -> ConnectionSett
 def describe_open_kafka(noun: str) -> str:
     """The warning that workers get only some of their ACLs; ``noun`` is the word for their owner."""
     return (
-        f"this Kafka lets everybody use topics and groups without ACLs ({SETTING}=true), so the first ACL would lock"
-        " out all other clients. The workers therefore only get ACLs on topics and groups on which other users have"
-        f" ACLs already. If you revoke the {noun}, Sluice deletes its password and stops its workers, but open"
-        " connections keep their access"
+        f"this Kafka cluster lets everyone use topics and groups that have no ACLs ({SETTING}=true), so adding the "
+        "first ACL would lock out all other clients. The workers therefore get ACLs only on topics and groups that "
+        f"already have ACLs for other users. If you revoke the {noun}, Sluice deletes its password and stops its "
+        "workers, but open connections keep their access"
     )

@@ -43,7 +43,7 @@ from sluice.worker.assignment import KafkaAccesses, has_compacted_targets
 _CHECK_EVERY: Final = timedelta(seconds=10)
 """Kubelets take up to a minute or more to bring a changed ConfigMap to a running worker."""
 _ATTEMPTS: Final = 3
-_NEW_ROUTE: Final = "the listener, addresses or authentication for the workers have changed"
+_NEW_ROUTE: Final = "the listener, addresses or authentication that the workers use have changed"
 
 
 async def find_worker_job(kube: Kube, objects: WorkerObjects) -> Mapping[str, Any] | None:
@@ -100,7 +100,7 @@ def explain_refusals() -> Iterator[None]:
     except KubeError as error:
         if not error.is_refusal:
             raise
-        message = f"Kubernetes refuses an object that the workers need: {error}. {advise_on_refusal(str(error))}"
+        message = f"Kubernetes rejects an object that the workers need: {error}. {advise_on_refusal(str(error))}"
         raise WaitingError(Reason.WORKERS_NOT_STARTED, message) from error
 
 
@@ -123,7 +123,8 @@ class WorkerJobs:
         objects = workers.objects
         if not workers.has_started and await delete_worker_job(self._context.kube, objects):
             message = (
-                f"Job {objects.job} existed before the {objects.noun} began, and was deleted: Sluice hadn't created it"
+                f"Job {objects.job} was deleted, because it existed before the {objects.noun} started and Sluice "
+                "hadn't created it"
             )
             workers.publish_event(self._context, "Warning", message)
 
@@ -162,7 +163,7 @@ class WorkerJobs:
         name = found["metadata"]["name"]
         if not is_controlled_by(found, objects.uid):
             await _delete(kube, "batch/v1", "Job", found)
-            message = f"Job {name} doesn't belong to this {objects.kind}, and was deleted"
+            message = f"Job {name} was deleted, because it doesn't belong to this {objects.kind}"
             workers.publish_event(self._context, "Warning", message)
             return JobState(exist=False)
         if (state := worker_state(found, ())).failure is not None:
@@ -195,11 +196,11 @@ class WorkerJobs:
             pods = await list_worker_pods(kube, objects.namespace, name)
             if not all(has_ended(pod) or is_lost(pod, self._context.clock()) for pod in pods):
                 raise WaitingError(
-                    Reason.PROGRESSING, f"{_NEW_ROUTE}: the former workers are stopping", retry_after=2.0
+                    Reason.PROGRESSING, f"{_NEW_ROUTE}; waiting for the old workers to stop", retry_after=2.0
                 )
         await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(epoch))
         workers.publish_event(
-            self._context, "Normal", f"{_NEW_ROUTE}: new workers continue from the committed positions"
+            self._context, "Normal", f"{_NEW_ROUTE}, so new workers continue from the committed positions"
         )
 
     async def set_pace(self, workers: WorkerSet, pace: str) -> None:
@@ -221,9 +222,15 @@ class WorkerJobs:
         name = workers.objects.pace
         known = await self._context.kube.get("v1", "ConfigMap", workers.owner.namespace, name)
         if known is None:
-            message = f"ConfigMap {name} with the workers' pace was deleted, and has been created again"
+            message = (
+                f"ConfigMap {name}, which contains the workers' rate limits, was deleted, and Sluice has created it "
+                "again"
+            )
         elif known.get("data") != {PACE_FILE: pace}:
-            message = f"ConfigMap {name} was edited, and has been restored: change spec.pace instead"
+            message = (
+                f"ConfigMap {name} was edited, and Sluice has reverted the edit. To change the rate limits, set "
+                "spec.pace instead"
+            )
             await audit(message, str(known["metadata"].get("resourceVersion", "")))
         else:
             return
@@ -237,8 +244,8 @@ class WorkerJobs:
         if (found["metadata"].get("annotations") or {}).get(TEMPLATE) == wanted:
             return True
         await _delete(self._context.kube, "batch/v1", "Job", found)
-        changed = "spec.template" if defaults is None else "spec.template or the chart's replays.resources"
-        message = f"{changed} was changed: new workers continue from the committed positions"
+        changed = "spec.template" if defaults is None else "spec.template or the Helm value replays.resources"
+        message = f"{changed} was changed, so new workers continue from the committed positions"
         workers.publish_event(self._context, "Normal", message)
         return False
 
@@ -256,7 +263,10 @@ class WorkerJobs:
         if text is None or (digest is not None and sha256(text) != digest):
             if digest not in (None, sha256(plan.assignment)):
                 await _delete(kube, "batch/v1", "Job", found)
-                message = f"the plan in ConfigMap {name} was lost: new workers continue from the committed positions"
+                message = (
+                    f"the plan in ConfigMap {name} was deleted or changed, so new workers continue from the committed "
+                    "positions"
+                )
                 workers.publish_event(self._context, "Warning", message)
                 return False
             await self._create_plan(workers, plan)
@@ -264,7 +274,10 @@ class WorkerJobs:
             # The workers are of an earlier release, or the target's own policy was changed.
             await _delete(kube, "batch/v1", "Job", found)
             await _delete(kube, "v1", "ConfigMap", known)
-            message = "new workers continue from the committed positions, and go by the target's cleanup.policy"
+            message = (
+                "the workers were replaced so that they follow the target's current cleanup.policy; the new workers "
+                "continue from the committed positions"
+            )
             workers.publish_event(self._context, "Normal", message)
             return False
         return True
@@ -278,11 +291,11 @@ class WorkerJobs:
             if created or all(known.get(part) == wanted.get(part) for part in ("data", "binaryData", "immutable")):
                 return
             await _delete(kube, "v1", "ConfigMap", known)
-            message = f"ConfigMap {name} had another plan than this {noun}'s, and was replaced"
+            message = f"ConfigMap {name} didn't contain this {noun}'s plan, and was replaced"
             workers.publish_event(self._context, "Warning", message)
         message = (
-            f"this {noun}'s workers need ConfigMap {name} for their plan, but another client keeps creating one of that"
-            " name: its metadata.managedFields names the client. Stop that client"
+            f"this {noun}'s workers need ConfigMap {name} for their plan, but another client keeps creating a "
+            "ConfigMap with that name. Find that client in the ConfigMap's metadata.managedFields, and stop it"
         )
         raise WaitingError(Reason.INTERNAL_ERROR, message)
 

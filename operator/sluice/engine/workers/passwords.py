@@ -130,7 +130,7 @@ async def set_worker_quota(admin: KafkaAdmin, user: str, wanted: float | None) -
         if wanted is None:  # without the right, Sluice can't have set a quota either
             return None
         return (
-            "only the workers themselves enforce spec.pace.bytesPerSecond. Kafka doesn't, because Sluice may not set"
-            f" a quota there ({error.message})"
+            "only the workers enforce spec.pace.bytesPerSecond. Kafka doesn't enforce it too, because Sluice isn't "
+            f"allowed to set a quota in this cluster ({error.message})"
         )
     return None

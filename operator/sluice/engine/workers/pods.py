@@ -154,7 +154,7 @@ class WorkerPods:
             return None
         why = explain_wait(late[0], WORKER_CONTAINER, await list_events(self._context.kube, late[0]))
         others = f" ({format_count(len(late), 'worker')} haven't started)" if len(late) > 1 else ""
-        return _Delay(f"the worker's pod {late[0]['metadata']['name']} {why}{others}")
+        return _Delay(f"worker pod {late[0]['metadata']['name']} {why}{others}")
 
     async def _end_sidecars(self, pod: Mapping[str, Any]) -> None:
         """Have the kubelet end a pod by a deadline that has passed. The Job then acts on the worker's exit code.
@@ -180,7 +180,10 @@ class WorkerPods:
         except (NotFoundError, ConflictError):
             return
         except ForbiddenError as error:
-            logger.warning("%s: can't replace worker %s on lost machine %s: %s", key, meta["name"], machine, error)
+            logger.warning("%s: can't replace worker %s on lost node %s: %s", key, meta["name"], machine, error)
             return
-        message = f"machine {machine} doesn't confirm that worker {meta['name']} has ended: another worker replaces it"
+        message = (
+            f"Kubernetes node {machine} hasn't confirmed that worker {meta['name']} has stopped, so a new worker "
+            "replaces it"
+        )
         workers.publish_event(self._context, "Warning", message, Reason.MACHINE_LOST)

@@ -116,7 +116,7 @@ async def preview_grant(context: Context, workers: WorkerSet, connect: Connect, 
         try:
             route = await _find_route(context, workers, side, None)
             if route.withheld is not None and not await _may_alter(connect, side):
-                raise route.withheld("it lacks the right Alter on that cluster")
+                raise route.withheld("Sluice doesn't have the Alter permission on that cluster")
         except CredentialsWithheldError as error:
             if not dry_run:
                 raise
@@ -195,7 +195,7 @@ async def _find_external_route(
         shared = {} if withheld else _make_shared_files(settings)
         return AccessRoute(access, True, settings.ca_pem, shared=shared, withheld=withheld, foreign=True)
     if login is not None and withheld is not None:
-        raise withheld(f"that needs SCRAM, but Sluice connects there with {login.type.value}")
+        raise withheld(f"that requires SCRAM, but Sluice connects to that cluster with {login.type.value}")
     return AccessRoute(
         KafkaAccess(addresses, tls=settings.tls, sasl_mechanism=settings.sasl_mechanism),
         own=False,
@@ -222,8 +222,8 @@ def _warn_of_short_tokens(settings: ConnectionSettings) -> str:
     if life is None or life >= _SHORTEST_TOKEN_SECONDS:
         return ""
     return (
-        ". Its token is valid for less than 3 minutes, and Kubernetes takes up to 90 s to bring the next one to a"
-        " worker, so workers may stand still: have tokens issued for 5 minutes or more"
+        ". The cluster's token is valid for less than 3 minutes, and Kubernetes takes up to 90 s to deliver a new "
+        "token to a worker, so workers may stall. Configure tokens to be valid for at least 5 minutes"
     )
 
 

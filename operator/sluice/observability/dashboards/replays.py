@@ -22,14 +22,14 @@ def _rate(metric: str) -> str:
     return f"sum by (namespace, name) (rate(sluice_replay_{metric}{{{_OF}}}[$__rate_interval]))"
 
 
-def _lines(title: str, description: str, query: str, unit: str, none: str = "None runs") -> Panel:
+def _lines(title: str, description: str, query: str, unit: str, none: str = "No replay is running") -> Panel:
     return Panel(title, description, (PanelQuery(query, _LEGEND),), unit=unit, none=none)
 
 
 DASHBOARD: Final = Dashboard(
     "sluice-replays",
     "Sluice / Replays",
-    "Which replays wait, and why; how far the others are.",
+    "Which replays are waiting and why, and the progress of running replays.",
     (
         Variable(
             "replay_namespace",
@@ -40,12 +40,12 @@ DASHBOARD: Final = Dashboard(
     ),
     (
         (
-            "Who waits?",
+            "Status of replays",
             (
                 not_ready_panel("Not completed, and why", "ReplayJob", _NAMESPACES),
                 Panel(
                     "Progress",
-                    "Part of the range that each replay has passed.",
+                    "The share of its range that each replay has processed.",
                     (
                         PanelQuery(
                             f"max by (namespace, name) (sluice_replay_offsets_done{{{_OF}}})"
@@ -60,8 +60,9 @@ DASHBOARD: Final = Dashboard(
                     height=7,
                 ),
                 Panel(
-                    "Begun without approval",
-                    "Replays, erasures and restores that began without their approvals, within the time that is shown.",
+                    "Started without approval",
+                    "Replays, erasures and restores that started without their required approvals in the selected "
+                    "time range.",
                     (PanelQuery(_BROKEN_GLASSES),),
                     Visualization.NUMBER,
                     colors=NONE_IS_GOOD,
@@ -74,11 +75,11 @@ DASHBOARD: Final = Dashboard(
         (
             "Copying",
             (
-                _lines("Records", "Records a second that a replay writes.", _rate("records"), "cps"),
-                _lines("Bytes", "Bytes of record batches a second that a replay writes.", _rate("bytes"), "Bps"),
+                _lines("Records", "Records per second that each replay writes.", _rate("records"), "cps"),
+                _lines("Bytes", "Bytes of record batches per second that each replay writes.", _rate("bytes"), "Bps"),
                 _lines(
-                    "Done in",
-                    "At the pace of the last ten minutes.",
+                    "Time remaining",
+                    "Estimated from the speed of the last ten minutes.",
                     f"(max by (namespace, name) (sluice_replay_offsets{{{_OF}}}"
                     f" - sluice_replay_offsets_done{{{_OF}}}) > 0)"
                     f" / (sum by (namespace, name) (rate(sluice_replay_offsets_done{{{_OF}}}[10m])) > 0)",
@@ -91,7 +92,8 @@ DASHBOARD: Final = Dashboard(
             (
                 _lines(
                     "Positions moved",
-                    "Positions of groups that were rewound; 0 once the Rewind is undone.",
+                    "The number of committed offsets that each Rewind moved. It returns to 0 when the Rewind is "
+                    "undone.",
                     f"max by (namespace, name) (sluice_replay_positions_moved{{{_OF}}})",
                     "short",
                     "No group was rewound",

@@ -23,13 +23,14 @@ from sluice.plan.replay.position.restore_note import NO_NOTE, DamagedRange, Rest
 from sluice.plan.workers.pods import JobState, WorkerExit
 
 FROM_THERE: Final = (
-    "continuing could copy records twice: find out which records the target has, and create a "
-    "ReplayJob of another name that begins after them"
+    "continuing could copy records twice. Check which records the target contains, and create a ReplayJob with a "
+    "different name whose range starts after those records"
 )
 _NAMES_REMEDY: Final = ("this ReplayJob", "another ReplayJob", "a ReplayJob")
 """Words of messages that say how to go on, or that nothing can."""
 _GO_ON: Final = (
-    "Records committed so far stay in the target. To continue from there, delete this ReplayJob and apply it again"
+    "The records that were already copied remain in the target. To continue from there, delete this ReplayJob and "
+    "apply it again"
 )
 
 
@@ -120,7 +121,7 @@ def decide_replay_step(
     if workers.failure:
         return ReplayDecision(ReplayStep.FAIL, *workers.failure)
     if started and deadline_seconds and now >= started + timedelta(seconds=deadline_seconds):
-        late = f"it didn't finish within {deadline_seconds} s (spec.activeDeadlineSeconds)"
+        late = f"the replay didn't finish within {deadline_seconds} s (spec.activeDeadlineSeconds)"
         return ReplayDecision(
             ReplayStep.FAIL, Reason.DEADLINE_EXCEEDED, "; ".join(filter(None, (late, workers.not_started)))
         )
@@ -142,16 +143,16 @@ def _check_positions(positions: Mapping[Place, CommittedPosition], floor: Mappin
     gone = [place for place in floor if place not in positions]
     if gone:
         some = ", ".join(map(_name_place, gone[:5]))
-        of = f"the committed position of {'partition' if len(gone) == 1 else 'partitions'} {some}"
-        why = "expired, or somebody reset or deleted its group, or deleted the target topic"
-        return ReplayDecision(ReplayStep.FAIL, Reason.POSITION_LOST, f"{of} is gone: it {why}; {FROM_THERE}")
+        of = f"the replay's committed position in {'partition' if len(gone) == 1 else 'partitions'} {some}"
+        why = "expired, or someone reset or deleted the replay's consumer group, or deleted the target topic"
+        return ReplayDecision(ReplayStep.FAIL, Reason.POSITION_LOST, f"{of} no longer exists: it {why}; {FROM_THERE}")
     back = [
         f"partition {_name_place(place)} went back from {least} to {positions[place].offset}"
         for place, least in floor.items()
         if positions[place].offset < least
     ]
     if back:
-        message = f"the committed position of {', '.join(back[:5])}; {FROM_THERE}"
+        message = f"the replay's committed position in {', '.join(back[:5])}; {FROM_THERE}"
         return ReplayDecision(ReplayStep.FAIL, Reason.POSITION_LOST, message, for_good=True)
     return None
 

@@ -36,9 +36,9 @@ def explain_recreated_target(
     if (name := _find_recreated(targets, found)) is None:
         return None
     return (
-        f"a replay of this name and spec was completed at {at} ({format_count(records, 'record')}), but topic "
-        f"{name} was deleted and created again since then: nothing was copied to the new topic. To fill "
-        f"it, {_HOW}"
+        f"a replay with this name and spec completed at {at} ({format_count(records, 'record')}), but topic {name} was "
+        "deleted and created again since then, and nothing was copied to the new topic. To copy the records into the "
+        f"new topic, {_HOW}"
     )
 
 
@@ -53,8 +53,8 @@ def explain_recreated_source(
         return None
     without = " and without spec.skipPresent" if skips_by_provenance(spec) else ""
     return (
-        f"a replay of this name and spec was completed at {at}, but its source, topic {name}, was deleted "
-        f"and created again since then: nothing was copied from the new topic. To copy it, {_HOW}{without}"
+        f"a replay with this name and spec completed at {at}, but its source, topic {name}, was deleted and created "
+        f"again since then, and nothing was copied from the new topic. To copy the new topic, {_HOW}{without}"
     )
 
 
@@ -102,9 +102,9 @@ def explain_stale_marks(
         if restored or (former.source != span.source and max(span.start, former.start) < min(span.end, former.end)):
             what = "restored from an archive" if restored else "deleted and created again"
             return (
-                f"topic {name} was {what} since a replay copied it to this target, so"
-                " spec.skipPresent.by: Provenance would take new records for the former ones at their offsets. Create a"
-                " ReplayJob without spec.skipPresent, or with by: Header or Field"
+                f"topic {name} was {what} after a replay copied it to this target, so spec.skipPresent.by: Provenance "
+                "would mistake new records for the old records that had the same offsets. Create a ReplayJob without "
+                "spec.skipPresent, or with by: Header or Field"
             )
     return None
 
@@ -118,8 +118,9 @@ def explain_renamed_marks(
         name, marked = own_name[span.place[0]], other_name.get(former.place[0])
         if marked not in (None, name) and span.overlaps(former):
             return (
-                f"a replay copied {name} to this target as {marked}, so spec.skipPresent.by: Provenance wouldn't find"
-                " those records. Create a ReplayJob with a later range, or with spec.skipPresent.by: Header or Field"
+                f"an earlier replay copied {name} to this target under the name {marked}, so spec.skipPresent.by: "
+                "Provenance wouldn't find those records. Create a ReplayJob with a later range, or with "
+                "spec.skipPresent.by: Header or Field"
             )
     return None
 

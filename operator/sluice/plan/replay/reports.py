@@ -26,7 +26,6 @@ from sluice.plan.replay.planning.range_and_target_warnings import (
     describe_curtailed_range,
     describe_empty_topics,
     describe_short_retention,
-    describe_unread_offsets,
     explain_empty_plan,
 )
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
@@ -37,9 +36,10 @@ from sluice.plan.times import format_rfc3339, format_time, to_utc
 IDLE_SECONDS: Final = 60.0
 """Poll interval for a replay that waits for users. A change of the ReplayJob wakes it at once."""
 _NOT_AGAIN: Final = (
-    "To copy the whole range again, delete this ReplayJob and apply it with another spec.runId. With the same spec, it"
-    " doesn't begin again"
+    "Applying the same spec again won't restart the replay. To copy the whole range again, delete this ReplayJob and "
+    "apply it with another spec.runId"
 )
+_NOT_STARTED: Final = "copying hasn't started"
 _NAMES_REMEDY: Final = ("this ReplayJob", "another ReplayJob")
 _TRY_AGAIN: Final = "To try again, delete this ReplayJob and apply it again"
 
@@ -95,7 +95,7 @@ def report_planned(job: ReplayJob, sentence: str, warnings: list[str], **fields:
     return ReplayReport(
         ReplayStanding.DRY_RUN_DONE if dry_run else ReplayStanding.IN_PROGRESS,
         Reason.PLANNED,
-        f"{sentence}; it is a dry run, so nothing moves" if dry_run else sentence,
+        f"{sentence}; this is a dry run, so nothing is changed" if dry_run else sentence,
         ReplayPhase.PLANNED,
         sentence,
         fields,
@@ -156,7 +156,7 @@ def _report_running(
         reason, message = Reason.WORKERS_NOT_STARTED, not_started
     elif measured is not None and (outage := measured.outage) is not None:
         reason = Reason(outage.reason)
-        message = f"no progress since {format_time(outage.since)}; the workers keep trying: {outage.message}"
+        message = f"no progress since {format_time(outage.since)}, but the workers keep retrying: {outage.message}"
     elif measured is not None and measured.holding is not None:
         reason, message = Reason.HOLDING, f"the replay is waiting (spec.pace.holdWhile): {measured.holding}"
     else:
@@ -172,21 +172,23 @@ def find_not_started_message(job: ReplayJob) -> str | None:
 
 
 def report_suspended(job: ReplayJob, how_far: str) -> ReplayReport:
-    """Report that a replay is suspended, and how to resume it; the message begins with ``how_far``."""
+    """Report that a replay is suspended, and how to resume it; ``how_far`` is a clause on its progress."""
     reason = Reason.SUSPENDED
-    waits = f"for sluice.dev/resume (kubectl sluice replay resume {job.name} -n {job.namespace})"
+    waits = f"run kubectl sluice replay resume {job.name} -n {job.namespace} (or set the annotation sluice.dev/resume)"
     if job.paused:
-        unpause = f"until the annotation {PAUSED_ANNOTATION} is removed"
+        unpause = f"remove the annotation {PAUSED_ANNOTATION}"
         suspended = wanted_state(job.status.control) is Wanted.SUSPEND
         reason, waits = Reason.PAUSED, f"{unpause}, and then {waits}" if suspended else unpause
     phase = ReplayPhase.SUSPENDED
-    report = ReplayReport(ReplayStanding.SUSPENDED, reason, f"{how_far} waits {waits}", phase)
+    report = ReplayReport(
+        ReplayStanding.SUSPENDED, reason, f"the replay is suspended; {how_far}. To continue, {waits}", phase
+    )
     return replace(report, event=None if job.status.phase is phase else "Normal", requeue_after=IDLE_SECONDS)
 
 
 def report_suspended_copy(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None) -> ReplayReport:
     """Report that a Copy or a Redrive is suspended; ``measured`` is None if it hasn't begun."""
-    report, fields = report_suspended(job, f"{_how_far(plan, measured)}, and"), {"plan": plan, "progress": measured}
+    report, fields = report_suspended(job, _how_far(plan, measured)), {"plan": plan, "progress": measured}
     return replace(report, planned=describe_plan(job, plan), fields=fields, measured=measured)
 
 
@@ -210,8 +212,8 @@ def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress)
 def report_completed_before(plan: ReplayPlan, at: str, records: int) -> ReplayReport:
     """Report that an earlier object of this name and spec has completed the replay."""
     message = (
-        f"a replay of this name and spec was completed at {at} ({format_count(records, 'record')}), so nothing was "
-        "copied again. To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
+        f"a replay with this name and spec already completed at {at} ({format_count(records, 'record')}), so nothing "
+        "was copied again. To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
     )
     return report_end(ReplayPhase.ALREADY_COMPLETED, Reason.ALREADY_COMPLETED, message, plan=plan)
 
@@ -233,7 +235,7 @@ def report_failed(reason: Reason, message: str, measured: ReplayProgress | None)
 
 def report_cancelled(job: ReplayJob, at: str, plan: ReplayPlan | None, measured: ReplayProgress | None) -> ReplayReport:
     """Report that somebody cancelled the replay. What was committed stays in the target."""
-    message = f"it was cancelled at {at}: {_describe_stop(plan, measured)}"
+    message = f"the replay was cancelled at {at}; {_describe_stop(plan, measured)}"
     # If progress can't be measured any more, the last known one stays.
     fields = {"plan": plan or job.status.plan, "progress": measured or job.status.progress}
     return replace(report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message), fields=fields, measured=measured)
@@ -243,17 +245,18 @@ def report_revoked(
     job: ReplayJob, at: str, plan: ReplayPlan | None, measured: ReplayProgress | None, shared_login: str | None
 ) -> ReplayReport:
     """Report that the workers' access was revoked; ``shared_login`` is the warning if they had shared credentials."""
-    message = f"its credentials were revoked at {at} {describe_revocation(job.annotations)}"
+    message = f"the replay's credentials were revoked at {at} {describe_revocation(job.annotations)}"
     message += f"; {_describe_stop(plan, measured)}"
     if shared_login is not None:
-        message += f". The revocation stopped its workers, but their access remains: {shared_login}"
+        message += f". The revocation stopped the workers, but their credentials still work: {shared_login}"
     return replace(report_cancelled(job, at, plan, measured), reason=Reason.REVOKED, message=message, event="Warning")
 
 
 def report_cancelled_before(plan: ReplayPlan | None, at: str, records: int) -> ReplayReport:
     """Report that an earlier object of this name and spec was cancelled."""
     message = (
-        f"a replay of this name and spec was cancelled at {at}, after {format_count(records, 'record')}. {_NOT_AGAIN}"
+        f"a replay with this name and spec was cancelled at {at}, after copying {format_count(records, 'record')}. "
+        f"{_NOT_AGAIN}"
     )
     return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message, plan=plan)
 
@@ -261,36 +264,36 @@ def report_cancelled_before(plan: ReplayPlan | None, at: str, records: int) -> R
 def report_successor(plan: ReplayPlan, at: str, missing: str) -> ReplayReport:
     """Report that another spec took over from an earlier object; ``missing`` is a clause on what neither copied."""
     message = (
-        f"a replay of this name and spec had begun, and this ReplayJob continued it with another spec at {at}:"
-        f" {missing}. {_NOT_AGAIN}"
+        f"a replay with this name and spec had started, but this ReplayJob continued it with a different spec at {at}: "
+        f"{missing}. {_NOT_AGAIN}"
     )
     return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message, plan=plan)
 
 
 def describe_plan(job: ReplayJob, plan: ReplayPlan) -> str:
     """The plan of a Copy or a Redrive in one sentence."""
-    verb = "is" if plan.offsets == 1 else "are"
     return (
-        f"{format_count(plan.offsets, 'offset')} of {format_count(len(plan.partitions), 'partition')} of "
-        f"{describe_sources(job.spec)} {verb} to be copied to {describe_targets(job.spec)} (plan {plan.hash})"
+        f"the plan is to copy {format_count(plan.offsets, 'offset')} in "
+        f"{format_count(len(plan.partitions), 'partition')} of {describe_sources(job.spec)} to "
+        f"{describe_targets(job.spec)} (plan {plan.hash})"
     )
 
 
 def _describe_break_glass(job: ReplayJob) -> str:
     approval = job.status.approval
-    return f"; it began {describe_broken_glass(approval)}" if approval and approval.broken_glass else ""
+    return f"; the replay started {describe_broken_glass(approval)}" if approval and approval.broken_glass else ""
 
 
 def _describe_stop(plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:
-    return f"{_how_far(plan, measured) if plan else 'copying had not begun'}. {_NOT_AGAIN}"
+    return f"{_how_far(plan, measured) if plan else _NOT_STARTED}. {_NOT_AGAIN}"
 
 
 def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
     if measured is None:
-        return "it hasn't begun"
+        return _NOT_STARTED
     return (
-        f"it has processed {measured.offsets_done:,} of {plan.offsets:,} offsets, and written"
-        f" {format_count(measured.records, 'record')}"
+        f"it has processed {measured.offsets_done:,} of {plan.offsets:,} offsets and written "
+        f"{format_count(measured.records, 'record')}"
     )
 
 
@@ -299,57 +302,87 @@ def describe_outcome(
 ) -> str:
     """The message of a completed replay; ``goal`` names its targets, ``began`` is a clause on a break-glass.
 
+    The first words give the verdict, because people often read no further. A replay has succeeded if the target has
+    all that the spec asks for; records that the spec itself excludes are no shortfall.
+
     ``included``: the replay has selected the records for which its expression can't be evaluated.
     """
     twice = describe_repeats(plan, measured.present)
-    once = "" if twice or not measured.records else ", once" if measured.records == 1 else ", each once"
+    once = "" if twice or not measured.records else " exactly once" if measured.records == 1 else ", each exactly once"
     copied = f"{format_count(measured.records, 'record', 'were')} copied to {goal}{once}{began}"
-    left_out = list(_describe_left_out(plan, measured, included))
-    if not measured.records and not left_out:
-        left_out.append(explain_empty_plan(plan) or f"{NOTHING}: {_explain_no_records(plan)}")
-    written = [twice, describe_short_retention(plan)] if measured.records else []
-    less = [
-        describe_empty_topics(plan),
-        describe_unread_offsets(plan),
-        describe_curtailed_range(plan),
-        name_takers(plan),
-    ]
-    return "; ".join([copied, *filter(None, written), *left_out, *filter(None, less)])
+    excluded = list(_describe_excluded(plan, measured, included))
+    shortfalls = list(_describe_shortfalls(measured, included))
+    why_none = None
+    if not (measured.records or excluded or shortfalls):
+        why_none = explain_empty_plan(plan) or f"{NOTHING}: {_explain_no_records(plan)}"
+    of_written = [twice, describe_short_retention(plan)] if measured.records else []
+    warnings = list(filter(None, [*of_written, *shortfalls, describe_curtailed_range(plan)]))
+    notes = [why_none, *excluded, describe_empty_topics(plan), name_takers(plan), _describe_sampled_end(plan)]
+    verdict = "completed with warnings" if warnings else "succeeded" if measured.records else "completed"
+    return "; ".join([f"the replay {verdict}: {copied}", *warnings, *filter(None, notes)])
 
 
-def _describe_left_out(plan: ReplayPlan, measured: ReplayProgress, included: bool) -> Iterator[str]:
+def _describe_excluded(plan: ReplayPlan, measured: ReplayProgress, included: bool) -> Iterator[str]:
+    """Clauses on the records that the replay wasn't meant to copy."""
     if count := count_unmatched(measured, included=included):
-        yield f"{_count_with_verb(count)} left out, as the spec asks"
-    yield from describe_problems(measured.expression_problems or (), included=included)
+        yield f"{format_count(count, 'record')} didn't match the filters"
     if count := measured.superseded:
-        yield f"{_count_with_verb(count)} left out since the target has newer records of their keys"
-    if count := measured.present:
-        why = "a later dead letter stands for the same record" if plan.destinations else "the target has them already"
-        yield f"{_count_with_verb(count)} left out, because {why}"
+        yield f"{format_count(count, 'record', 'were')} superseded by newer records with the same key in the target"
+    if (count := measured.present) and plan.destinations:
+        yield f"{format_count(count, 'dead letter', 'were')} already covered by a later one for the same record"
+    elif count:
+        yield f"{format_count(count, 'record', 'were')} already in the target"
+
+
+def _describe_shortfalls(measured: ReplayProgress, included: bool) -> Iterator[str]:
+    """Clauses on the records that didn't reach the target as the user meant them to."""
+    yield from describe_problems(measured.expression_problems or (), included=included)
     if count := measured.copies:
-        yield f"{_count_with_verb(count)} sent with only key and value, because the original no longer exists"
+        yield (
+            f"{format_count(count, 'record', 'were')} sent with only key and value, because the original no longer"
+            " exists"
+        )
     if count := measured.exhausted:
-        yield f"{_count_with_verb(count)} left out, having reached spec.redrive.maxReplays"
+        yield f"{format_count(count, 'dead letter')} had reached spec.redrive.maxReplays and {_was_not(count)} sent"
     if count := measured.unroutable:
-        left = f"{'was' if count == 1 else 'were'} left (status.progress.invalidRecords)"
-        yield f"{count:,} can't be sent back, and {left}"
+        yield (
+            f"{format_count(count, 'dead letter')} couldn't be routed to a target and {_was_not(count)} sent"
+            " (see status.progress.invalidRecords)"
+        )
     if count := measured.unresolvable:
-        point = "points to a record that isn't there" if count == 1 else "point to records that aren't there"
-        yield f"{count:,} {point} any more, and {'was' if count == 1 else 'were'} left"
+        yield (
+            f"{format_count(count, 'dead letter')} {_was_not(count)} sent, because the original record no longer exists"
+        )
     if count := measured.expired:
-        missing = "offset is" if count == 1 else "offsets are"
-        yield f"{count:,} {missing} missing: the source's retention deleted {'it' if count == 1 else 'them'} before"
+        yield (
+            f"{format_count(count, 'offset', 'are')} missing, because the source's retention deleted the records"
+            " before they were copied"
+        )
     if count := measured.invalid:
-        yield f"{_count_with_verb(count)} invalid and left out (status.progress.invalidRecords)"
+        yield (
+            f"{format_count(count, 'record', 'were')} invalid and {_was_not(count)} copied"
+            " (see status.progress.invalidRecords)"
+        )
 
 
-def _count_with_verb(count: int) -> str:
-    return f"{count:,} {'was' if count == 1 else 'were'}"
+def _was_not(count: int) -> str:
+    return "wasn't" if count == 1 else "weren't"
+
+
+def _describe_sampled_end(plan: ReplayPlan) -> str | None:
+    """A clause if the end of a range by time rests on a sample. That is the usual case, and no shortfall."""
+    if (first := next((part for part in plan.partitions if part.unread_from is not None), None)) is None:
+        return None
+    where = f"offset {first.unread_from} of partition {first.partition}{f' of {first.topic}' if first.topic else ''}"
+    return (
+        f"Sluice also sampled the records after the range, starting at {where}, and found no late arrivals"
+        " (to check all of them, set spec.source.range.readToEnd)"
+    )
 
 
 def _explain_no_records(plan: ReplayPlan) -> str:
     if plan.from_time is None and plan.to_time is None:
-        return "its offsets hold no committed records, or they have been deleted"
-    since = f" from {format_rfc3339(to_utc(plan.from_time))} on" if plan.from_time else ""
+        return "its offsets contain no committed records, or the records were deleted"
+    since = f" at or after {format_rfc3339(to_utc(plan.from_time))}" if plan.from_time else ""
     until = f" before {format_rfc3339(to_utc(plan.to_time))}" if plan.to_time else ""
-    return f"no record that was read has a time{since}{' and' if since and until else ''}{until}"
+    return f"none of the records that were read has a timestamp{since}{' and' if since and until else ''}{until}"

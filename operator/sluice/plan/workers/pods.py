@@ -134,26 +134,27 @@ def describe_eviction(pods: Iterable[Pod]) -> str | None:
     if pod is None or not pod["status"].get("reason") or _is_ended_by_sluice(pod):
         return None
     words = ": ".join(filter(None, (pod["status"]["reason"], pod["status"].get("message"))))
-    return f"Kubernetes ended pod {pod['metadata']['name']}: {words.rstrip('. ')}"
+    return f"Kubernetes terminated pod {pod['metadata']['name']}: {words.rstrip('. ')}"
 
 
 def describe_missing_workers(job: Mapping[str, Any], missing: int, refusal: str | None, eviction: str | None) -> str:
     """A sentence on workers without pods, with the API server's ``refusal`` or the last ``eviction``, if known."""
     name, workers = job["metadata"]["name"], format_count(missing, "worker")
     if refusal is None:
-        return f"Job {name} has no pod for {workers}: {eviction or 'its Events say why'}"
+        return f"Job {name} has no pod for {workers}: {eviction or 'see the Events of the Job for the reason'}"
     return (
-        f"Job {name} has no pod for {workers}, because Kubernetes refuses it: {refusal}. {advise_on_refusal(refusal)}"
+        f"Job {name} has no pod for {workers}, because Kubernetes rejects the pod: {refusal}. "
+        f"{advise_on_refusal(refusal)}"
     )
 
 
 def advise_on_refusal(refusal: str) -> str:
     """The remedy for the API server's refusal of a worker's pod or of another object, by its words."""
     if "exceeded quota" in refusal:
-        return "Raise the quota, or make room in it"
+        return "Increase the quota, or free up resources in the namespace"
     if "failed quota" in refusal or re.search(r"(usage|ratio) per (Container|Pod)", refusal):
         return "Set spec.template.resources, or change the namespace's ResourceQuota or LimitRange"
-    return "Correct spec.template, or create or change what the refusal names"
+    return "Correct spec.template, or create or change the object that the error refers to"
 
 
 def lost_pod_status(pod: Pod, now: datetime) -> dict[str, Any]:
@@ -163,7 +164,7 @@ def lost_pod_status(pod: Pod, now: datetime) -> dict[str, Any]:
         "type": "DisruptionTarget",
         "status": "True",
         "reason": "MachineLost",
-        "message": "Sluice: its machine doesn't confirm that it has ended",
+        "message": "Sluice: the pod's node hasn't confirmed that the pod has stopped",
         "lastTransitionTime": format_time(now),
     }
     return {"phase": "Failed", "conditions": [*kept, disrupted]}
@@ -225,7 +226,7 @@ def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]
         return JobState(exist=True, suspended=bool((job.get("spec") or {}).get("suspend")))
     last = _last_failure(pods, _ignored_codes(job))
     if last is None:
-        cause = failed.get("message") or failed.get("reason") or "it gives no reason"
+        cause = failed.get("message") or failed.get("reason") or "the Job reports no reason"
         cause += _explain_failure(pods, _ignored_codes(job))
         return JobState(True, (Reason.WORKER_FAILED, f"the workers failed: {cause}"))
     return JobState(True, last)
@@ -246,7 +247,7 @@ def _explain_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int
         return f". {eviction}"
     workers = [worker_state_in(pod, "terminated") or {} for pod in pods]
     if any(ended.get("reason") == "OOMKilled" for ended in workers):
-        return ". A worker was killed for lack of memory (OOMKilled): raise spec.template.resources.limits.memory"
+        return ". A worker ran out of memory (OOMKilled): increase spec.template.resources.limits.memory"
     if any(ended.get("exitCode", 0) not in (0, *harmless) for ended in workers):
         return ""
     for pod, worker in zip(pods, workers, strict=True):
@@ -255,8 +256,8 @@ def _explain_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int
             code = ((other.get("state") or {}).get("terminated") or {}).get("exitCode")
             if code and other["name"] != WORKER_CONTAINER and not worker.get("exitCode"):
                 return (
-                    f". Container {other['name']}, which was added to pod {pod['metadata']['name']}, ended with exit"
-                    f" code {code}: repair it, or turn off its injection in spec.template"
+                    f". Container {other['name']}, which was injected into pod {pod['metadata']['name']}, exited with "
+                    f"code {code}: fix that container, or turn off its injection in spec.template"
                 )
     return ""
 

@@ -112,12 +112,12 @@ async def _read_positions(
     answer = response.groups[0] if response.groups else response
     if answer.error_code == _NO_GROUP:
         return {}
-    raise_session_error(answer.error_code, f"positions of group {group}")
+    raise_session_error(answer.error_code, f"committed offsets of group {group}")
     offsets = {}
     for topic in answer.topics:
         for partition in topic.partitions:
             place = TopicPartition(topic.name, partition.partition_index)
-            raise_session_error(partition.error_code, f"position of group {group} in {place}")
+            raise_session_error(partition.error_code, f"committed offset of group {group} in {place}")
             if partition.committed_offset >= 0:
                 offsets[place] = partition.committed_offset
     return offsets

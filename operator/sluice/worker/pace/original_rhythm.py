@@ -34,9 +34,9 @@ class Rhythm:
             rhythm = cls(**value)
             fit = rhythm.factor > 0 and (rhythm.longest_gap is None or rhythm.longest_gap > 0)
         except TypeError as error:
-            raise ValueError(f"that is no rhythm: {value}") from error
+            raise ValueError(f"invalid settings for the original pace: {value}") from error
         if not fit:
-            raise ValueError(f"the rhythm's factor and gap must both be above zero, but the rhythm is {value}")
+            raise ValueError(f"the factor and the longest gap of the original pace must both be above zero: {value}")
         return rhythm
 
     @property

@@ -32,9 +32,9 @@ class LagRule:
         try:
             rule = cls(**{**value, "topics": tuple(map(str, value["topics"]))})
         except (TypeError, KeyError) as error:
-            raise ValueError(f"that can't be waited for: {value}") from error
+            raise ValueError(f"invalid rule for a group's lag: {value}") from error
         if not (isinstance(rule.group, str) and rule.group and rule.topics and 0 <= rule.resume <= rule.above):
-            raise ValueError(f"that can't be waited for: {rule}")
+            raise ValueError(f"invalid rule for a group's lag: {rule}")
         return rule
 
 

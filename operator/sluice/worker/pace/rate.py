@@ -154,9 +154,9 @@ class RateLimit:
         except FileNotFoundError:
             rates = Rates()
         except (OSError, ValueError, TypeError) as error:
-            log.warning("the pace can't be read, and stays as it was: %s", error)
+            log.warning("the pace can't be read, so the previous pace remains in effect: %s", error)
             return
         if rates != self._rates:
             self._rates, self._next_ceiling = rates, rates.share_ceiling(self._part)
             self.gate.change(rates.lag, throttled=rates.throttled)
-            log.info("pace of the whole replay: %s; %.0f %% of it are this worker's", rates.to_json(), 100 * self._part)
+            log.info("pace of the whole replay: %s; this worker's share is %.0f%%", rates.to_json(), 100 * self._part)

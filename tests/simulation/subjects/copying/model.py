@@ -208,7 +208,7 @@ def _resolve(bound, place, situation):
             return Limit("offset", math.inf if value == "Latest" else -math.inf)
     snapshot = _find_snapshot(bound, situation)
     if place not in snapshot.positions:
-        raise _NoPositionError(f"no position in partition {place[1]} of {place[0]}")
+        raise _NoPositionError(f"no committed offset in partition {place[1]} of {place[0]}")
     return Limit("offset", snapshot.positions[place])
 
 

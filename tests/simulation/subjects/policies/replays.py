@@ -228,5 +228,5 @@ class GuardedReplays(Subject):
             for sample in family.samples
             if sample.name == "sluice_replay_glass_broken_total" and sample.labels["name"] == key.name
         ]
-        if counts != [1] or not any("dee broke the glass: nobody is awake" in one.text for one in events):
+        if counts != [1] or not any("dee used the break-glass override: nobody is awake" in one.text for one in events):
             simulation.violate("a broken glass has an Event and an alert", f"{key}: {counts}, {events}")

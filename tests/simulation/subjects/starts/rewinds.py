@@ -109,7 +109,7 @@ class ExactRewinds(Subject):
 
     def _check_untouched(self, rewind, log, time_ms):
         wanted = log.list_records(rewind["to"].get("offset", 0)) if time_ms is None else log.list_wanted(time_ms)
-        if wanted and not is_warned(self.words, log.name, "no position"):
+        if wanted and not is_warned(self.words, log.name, "no committed offset"):
             self.simulation.violate("a Rewind names the partitions that get no position", f"{log.name}: {self.words}")
 
     @action(1, place=PLACES)

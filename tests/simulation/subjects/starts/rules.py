@@ -61,7 +61,7 @@ def _list_due_warnings(log, time_ms, read):
     if before and min(before[0].timestamp, before[-1].timestamp) < 0:
         yield "a start at a time names the partitions with undated records", "no timestamp"
     if any(0 <= entry.timestamp < time_ms - _HOUR_MS for entry in read[:2]):
-        yield "a start at a record that is far ahead of the next one says so", "in order of time"
+        yield "a start at a record that is far ahead of the next one says so", "in timestamp order"
 
 
 def is_warned(words, partition, phrase):

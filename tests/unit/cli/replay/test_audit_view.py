@@ -37,7 +37,7 @@ ENDED = {"fact": "Completed", "at": "3", "message": "all is there", "records": 1
                 "offsets": 1000,
                 "partitions": [[0, 0, 1000]],
             },
-            "ann asked for a copy of a to b: 1,000 offsets of 1 partition",
+            "ann requested a copy of a to b: 1,000 offsets in 1 partition",
         ),
         (
             {
@@ -48,23 +48,23 @@ ENDED = {"fact": "Completed", "at": "3", "message": "all is there", "records": 1
                 "offsets": 7,
                 "partitions": [[0, 0, 7]],
             },
-            "ann asked for a Redrive of orders-dlq to b, orders: 7 offsets of 1 partition",
+            "ann requested a Redrive of orders-dlq to b, orders: 7 offsets in 1 partition",
         ),
         ({"fact": "Approved", "by": "bob", "planHash": "abc", "approvedAt": "2"}, "bob approved plan abc"),
-        ({"fact": "GlassBroken", "by": "ann", "reason": "it burns"}, "ann broke the glass: it burns"),
-        ({"fact": "Started", "approval": None}, "it begins; it needed no approval"),
+        ({"fact": "GlassBroken", "by": "ann", "reason": "it burns"}, "ann used the break-glass override: it burns"),
+        ({"fact": "Started", "approval": None}, "no approval was required"),
         (
             {
                 "fact": "Started",
                 "approval": {"needed": 2, "approvers": [{"user": "bob"}], "brokenGlass": {"user": "x"}},
             },
-            "it begins; it needed 2 approvals, and was approved by bob; THE GLASS WAS BROKEN",
+            "2 approvals were required; approved by bob; THE BREAK-GLASS OVERRIDE WAS USED",
         ),
-        ({"fact": "Cancel", "token": "cancel:12", "by": "eve"}, "eve asked for it"),
-        ({"fact": "Suspend", "token": "suspend:12"}, "somebody (who isn't known) asked for it"),
+        ({"fact": "Cancel", "token": "cancel:12", "by": "eve"}, "requested by eve"),
+        ({"fact": "Suspend", "token": "suspend:12"}, "requested by an unknown user"),
         (
             {"fact": "PaceChanged", "by": "ann", "message": "at most 5 records/s"},
-            "ann changed its pace: at most 5 records/s",
+            "ann changed the replay's pace: at most 5 records/s",
         ),
         (ENDED, "all is there; 1,200 records, 5 bytes"),
         ({"fact": "Refused", "message": "it would do harm"}, "it would do harm"),
@@ -125,7 +125,7 @@ def test_without_the_audit_status_and_events_tell_the_story_in_order() -> None:
         ("03", "Suspend"),
         ("04", "Completed"),
     ]
-    assert (found[0].text, found[2].text) == ("by ann", "dee broke the glass: it burns")
+    assert (found[0].text, found[2].text) == ("by ann", "dee used the break-glass override: it burns")
     assert found[4].text == "by bob"
 
 
@@ -178,9 +178,9 @@ def test_a_setting_that_the_command_cannot_follow_is_named(
 def test_a_reader_without_the_right_is_named_with_the_missing_acl() -> None:
     error = KafkaError("Sluice's own user lacks rights on this topic", code="TOPIC_AUTHORIZATION_FAILED")
     assert explain_unreadable_audit(AuditIdentity("auditor", None), error).endswith(
-        "User auditor lacks the right. Give it an ACL for Read on topic sluice-replay-audit"
+        "User auditor isn't allowed to read it. Add an ACL for Read on topic sluice-replay-audit"
     )
-    assert "the user in auditor.json lacks" in explain_unreadable_audit(
+    assert "the user in auditor.json isn't allowed" in explain_unreadable_audit(
         AuditIdentity(None, Path("auditor.json")), error
     )
 

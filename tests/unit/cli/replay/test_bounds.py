@@ -71,13 +71,13 @@ def test_a_group_goes_to_a_place_a_time_so_far_on_or_back_to_a_snapshot(text: st
 @pytest.mark.parametrize(
     ("text", "sentence"),
     [
-        ("yesterday", "--to yesterday is neither an offset, nor Latest, nor a time"),
-        ("-3", "--to -3 is neither"),
+        ("yesterday", "--to yesterday isn't valid. Use an offset, Latest, a time"),
+        ("-3", "--to -3 isn't valid"),
         ("2M", "Write months in days"),
-        ("Earliest", "--to Earliest is neither"),
-        ("2013-02-30", "--to 2013-02-30 is neither"),
-        ("time:17", "--to time:17 is neither"),
-        ("2013-02-01T00:00:00", "doesn't say its time zone"),
+        ("Earliest", "--to Earliest isn't valid"),
+        ("2013-02-30", "--to 2013-02-30 isn't valid"),
+        ("time:17", "--to time:17 isn't valid"),
+        ("2013-02-01T00:00:00", "has no time zone"),
     ],
 )
 def test_what_is_none_of_these_is_answered_by_a_sentence(text: str, sentence: str) -> None:
@@ -119,13 +119,13 @@ def test_a_snapshot_is_named_by_group_and_time(text: str, time: str) -> None:
 
 
 def test_a_snapshot_by_time_needs_a_whole_time_and_the_right_group() -> None:
-    with pytest.raises(ValueError, match="has no time after @"):
+    with pytest.raises(ValueError, match="has no valid time after @"):
         parse_rewind_goal("snapshot:@14:00", NOW, "billing")
-    with pytest.raises(ValueError, match="doesn't say its time zone"):
+    with pytest.raises(ValueError, match="has no time zone"):
         parse_rewind_goal("snapshot:@2026-11-24T14:00", NOW, "billing")
-    with pytest.raises(ValueError, match="names another group"):
+    with pytest.raises(ValueError, match="refers to a different group"):
         parse_rewind_goal("snapshot:audit@6h", NOW, "billing")
-    with pytest.raises(ValueError, match="names no group"):
+    with pytest.raises(ValueError, match="doesn't specify a group"):
         parse_copy_bound("--from", "snapshot:@6h", "Earliest", NOW)
     told = describe_bound_time("--to", "snapshot:@6h", parse_rewind_goal("snapshot:@6h", NOW, "billing"))
     assert told == "--to snapshot:@6h is the last snapshot at or before 2026-11-24T06:00:00Z"
@@ -153,7 +153,7 @@ def test_a_duration_whose_point_may_separate_thousands_is_refused_wherever_it_st
     ],
 )
 def test_a_time_in_words_is_not_guessed_but_spelled_out(text: str, meant: str | None) -> None:
-    with pytest.raises(ValueError, match="is neither an offset") as refusal:
+    with pytest.raises(ValueError, match=r"isn't valid\. Use an offset") as refusal:
         parse_copy_bound("--from", text, "Earliest", NOW)
     assert (str(refusal.value).partition("Did you mean ")[2].partition("?")[0] or None) == meant
     assert meant is None or parse_copy_bound("--from", meant, "Earliest", NOW)

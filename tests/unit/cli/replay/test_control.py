@@ -30,9 +30,9 @@ def job(phase: str | None, *, dry_run: bool = False, **metadata: Any) -> Any:
         (job("Running"), None),
         (job("Suspended"), None),
         (job(None), None),
-        (job("Completed"), "february has ended already (Completed), so there is nothing to cancel"),
-        (job("Cancelled"), "february has ended already (Cancelled), so there is nothing to cancel"),
-        (job("Planned", dry_run=True), "february is a dry run, which moves nothing, so there is nothing to cancel"),
+        (job("Completed"), "february has already finished (its phase is Completed), so there is nothing to cancel"),
+        (job("Cancelled"), "february has already finished (its phase is Cancelled), so there is nothing to cancel"),
+        (job("Planned", dry_run=True), "february is a dry run, which changes nothing, so there is nothing to cancel"),
         (
             job("Running", deletionTimestamp="2026-01-01T00:00:00Z"),
             "february is being deleted, so there is nothing to cancel",
@@ -63,9 +63,9 @@ def rewound(phase: str | None) -> Any:
     [
         (rewound("Completed"), None),
         (rewound("AlreadyCompleted"), None),
-        (rewound("Undone"), "back is undone already: a Rewind can be undone once"),
-        (rewound(None), "back isn't completed (Pending), so there is nothing to undo"),
-        (job("Completed"), "february copies records, which can't be undone: only a Rewind can"),
+        (rewound("Undone"), "back was already undone, and a Rewind can be undone only once"),
+        (rewound(None), "back hasn't completed (its phase is Pending), so there is nothing to undo"),
+        (job("Completed"), "february copies records, and a copy can't be undone. Only a Rewind can be undone"),
     ],
 )
 def test_only_a_completed_rewind_can_be_undone(found: Any, sentence: str | None) -> None:
@@ -96,9 +96,9 @@ PLANNED = {"hash": "abc", "plannedAt": "2026-01-01T00:00:00Z", "sourceTopicId": 
         ("AwaitingApproval", None, None),
         ("AwaitingApproval", "abc", None),
         ("Suspended", "abc", None),
-        ("AwaitingApproval", "abd", "you named plan abd, but the plan of february is abc"),
-        ("Running", None, "has begun already"),
-        ("Cancelled", None, "has ended already (Cancelled)"),
+        ("AwaitingApproval", "abd", "you specified plan abd, but the plan of february is abc"),
+        ("Running", None, "has already started"),
+        ("Cancelled", None, "has already finished (its phase is Cancelled)"),
     ],
 )
 def test_only_a_plan_that_waits_can_be_approved_and_only_the_one_that_is_meant(

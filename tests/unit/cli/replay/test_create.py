@@ -45,7 +45,7 @@ def test_flags_say_from_which_archive_and_which_topic_of_a_name() -> None:
 @pytest.mark.parametrize(
     ("flags", "words"),
     [
-        ({"topic_id": "id"}, "--topic-id is the id of --source in --archive"),
+        ({"topic_id": "id"}, "requires both --source and --archive"),
         ({"archive": "main", "rewind": "group"}, "leave out --archive"),
         ({"archive": "main", "target": None, "redrive": "Sluice", "topics": ("a",)}, "works only in mode Copy"),
     ],
@@ -91,14 +91,14 @@ def test_a_share_of_all_keys(text: str, expected: tuple[int, int]) -> None:
 @pytest.mark.parametrize(
     ("asked", "sentence"),
     [
-        (replace(REQUEST, cluster="a/b/c"), "neither NAME nor NAMESPACE/NAME"),
-        (replace(REQUEST, target_cluster="/c"), "--target-cluster /c is neither NAME nor NAMESPACE/NAME"),
-        (replace(REQUEST, target_cluster="eu", target=None), "--target-cluster is the cluster of --target"),
+        (replace(REQUEST, cluster="a/b/c"), "use NAME or NAMESPACE/NAME"),
+        (replace(REQUEST, target_cluster="/c"), "--target-cluster /c isn't valid: use NAME or NAMESPACE/NAME"),
+        (replace(REQUEST, target_cluster="eu", target=None), "so it requires --target or --topic"),
         (replace(REQUEST, selection=SelectionFlags(keys=["a"], key_share="10")), "only one of --key, --key-prefix"),
         (replace(REQUEST, accept_reordering=True, skip_superseded=True), "only one of --accept-reordering and"),
         (
             replace(REQUEST, selection=SelectionFlags(skip_present="id")),
-            "neither provenance, header:NAME nor field:value.ID",
+            "use provenance, header:NAME or field:value.ID",
         ),
         (replace(REQUEST, selection=SelectionFlags(key_share="a tenth")), "--key-share a tenth is neither"),
         (replace(REQUEST, selection=SelectionFlags(key_share="200")), "spec.select.key.hashRange.to"),
@@ -148,18 +148,18 @@ def test_a_group_goes_to_a_place_a_time_so_far_on_or_back_to_a_snapshot(text: st
 @pytest.mark.parametrize(
     ("asked", "sentence"),
     [
-        (replace(REWIND, end=None), "set --to to the new position of the group"),
-        (replace(REWIND, end="soon"), "--to soon is neither"),
-        (replace(REWIND, target="again"), "with --rewind nothing is copied"),
+        (replace(REWIND, end=None), "set --to to specify where the group is moved to"),
+        (replace(REWIND, end="soon"), "--to soon isn't valid"),
+        (replace(REWIND, target="again"), "--rewind doesn't copy records"),
         (replace(REWIND, parallelism=3), "copies nothing: remove source"),
         (replace(REQUEST, source=None), "set --source and --target, or --rewind GROUP"),
         (replace(REQUEST, topics=("a=b",)), "set either --source and --target, or --topic SOURCE=TARGET"),
         (
             replace(REQUEST, source=None, target=None, topics=("a",)),
-            "--topic a has no target: write a=TARGET",
+            "--topic a has no target: use a=TARGET",
         ),
         (replace(REQUEST, wait_seconds=5), "--wait works only with --rewind"),
-        (replace(REDRIVE, topics=()), "--topic to each topic that they may come from"),
+        (replace(REDRIVE, topics=()), "--topic for each topic that the dead letters may have come from"),
         (replace(REDRIVE, target="again"), "leave out --target, or set another target with --topic ORIGIN=TARGET"),
         (replace(REDRIVE, redrive="Rabbit"), "the replay is invalid: spec.redrive.format"),
         (replace(REDRIVE, rewind="board"), "only one of --rewind and --redrive"),
@@ -192,7 +192,7 @@ def test_flags_that_make_no_sense_end_with_a_sentence() -> None:
     command = "replay create february --cluster demo --source departures --target again --from soon"
     result = CliRunner().invoke(app, command.split())
     assert result.exit_code == 1
-    assert "--from soon is neither an offset" in result.output
+    assert "--from soon isn't valid. Use an offset" in result.output
 
 
 def test_flags_for_what_is_left_out_for_other_records() -> None:
@@ -221,7 +221,7 @@ def test_flags_say_how_values_are_migrated() -> None:
         "migrations": [{"fromVersion": 1, "cel": "{'a': value.b == 1}"}, {"fromId": 7, "cel": "value"}],
     }
     for flags, words in (
-        ({"migrations": ("1=value",)}, "neither version:N=CEL nor id:N=CEL"),
+        ({"migrations": ("1=value",)}, "use version:N=CEL or id:N=CEL"),
         ({"schema": None}, "works only with target.schema: Migrate"),
         ({"redrive": "Connect"}, "work only for a copy"),
     ):

@@ -11,6 +11,7 @@ import yaml
 
 from sluice.api.objects import ReplayJob, parse, ready_condition
 from sluice.api.replay_estimate import ReplayEstimate, SampleRecord
+from sluice.api.replay_pace import Pace
 from sluice.cli import status
 from sluice.cli.replay import plan_output
 from sluice.cli.status import format_objects
@@ -51,7 +52,10 @@ def test_the_plan_names_the_range_and_its_warnings() -> None:
     found = job(plan=PLAN).status.plan
     assert found is not None
     lines = list(plan_output.plan_lines("departures", "again", found))
-    assert lines[1] == "records with a timestamp from 2013-02-01T05:00:00+00:00 to before 2013-03-01T05:00:00+00:00"
+    assert (
+        lines[1]
+        == "records with a timestamp from 2013-02-01T05:00:00+00:00 up to, but not including, 2013-03-01T05:00:00+00:00"
+    )
     assert lines[2] == "at most 1,500 records (1,500 offsets in 2 partitions)"
     assert lines[3] == "warning: the target is read by a group"
     heading, *rows = plan_output.plan_table(found).splitlines()
@@ -77,7 +81,7 @@ def test_the_plan_of_several_topics_counts_each_and_says_who_has_what_now() -> N
     found = job(plan={**PLAN, "topics": topics, "partitions": partitions, "sharing": sharing}).status.plan
     assert found is not None
     lines = list(plan_output.plan_lines("orders, payments", "again, paid-again", found))
-    assert lines[3:5] == ["  1,000 of orders, to again", "  500 of payments, to paid-again"]
+    assert lines[3:5] == ["  1,000 offsets from orders to again", "  500 offsets from payments to paid-again"]
     rows = [line.split() for line in plan_output.plan_table(found).splitlines()]
     assert [(row[0], row[-1]) for row in rows] == [("TOPIC", "WORKER"), ("orders", "0"), ("payments", "1")]
 
@@ -96,7 +100,8 @@ def test_a_plan_names_the_offset_from_which_nothing_is_read() -> None:
     found = job(plan={**PLAN, "partitions": partitions}).status.plan
     assert found is not None
     assert any(
-        "ends at offset 1100 of partition 0" in line for line in plan_output.plan_lines("departures", "again", found)
+        "reading stops at offset 1100 of partition 0" in line
+        for line in plan_output.plan_lines("departures", "again", found)
     )
 
 
@@ -153,9 +158,9 @@ def test_the_plan_of_a_rewind_says_who_moves_and_how_far() -> None:
     assert found is not None
     assert list(plan_output.rewind_lines("board", found)) == [
         "group board, planned 2026-11-01 10:00:00 UTC (plan abc)",
-        "150 positions move: 60,000 offsets back, 7 offsets ahead",
-        "shown: 2 positions that move furthest",
-        "the former positions are kept as snapshot:back-20261101t100000z",
+        "the group is moved in 150 partitions: 60,000 offsets back and 7 offsets forward in total",
+        "the table shows only the 2 partitions with the largest moves",
+        "the previous offsets are saved as snapshot:back-20261101t100000z",
         "warning: departures-1 go ahead: 7 offsets will never be consumed",
     ]
     assert plan_output.rewind_table(found).splitlines() == [
@@ -194,3 +199,8 @@ def test_a_sample_shows_binary_contents_by_their_size_and_lets_no_control_charac
     sample = {"topic": "a", "partition": 0, "offset": 0, "key": "k\x1b[2J", "value": "\x02\ufffd", "valueBytes": 2}
     table = plan_output.sample_table(ReplayEstimate.model_construct(samples=[SampleRecord.model_validate(sample)]))
     assert table.endswith("  k\\u001b[2J  2 bytes")
+
+
+def test_a_limit_of_one_record_is_singular() -> None:
+    assert str(Pace(records_per_second=1)) == "at most 1 record/s"
+    assert str(Pace(records_per_second=2, bytes_per_second=2048)) == "at most 2 records/s and 2,048 bytes/s"

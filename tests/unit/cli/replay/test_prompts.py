@@ -148,7 +148,10 @@ def test_a_number_that_is_no_offset_may_be_a_time_and_a_script_has_to_say_which(
     result = run(f"{command} {number}")
     flag = command.split()[-1]
     assert result.exit_code == 2
-    assert f"write {flag} 2024-02-01T00:00:00Z for the time, or {flag} offset:{number} for the offset" in result.output
+    assert (
+        f"use {flag} 2024-02-01T00:00:00Z if you mean the time, or {flag} offset:{number} if you mean the offset"
+        in result.output
+    )
     assert operator.objects == {}, "nothing is created, and the dry run is gone"
 
 
@@ -183,7 +186,7 @@ def test_a_rewind_that_skips_records_needs_a_yes(operator: Operator, monkeypatch
     result = run(f"{REWIND} 9h")
     assert result.exit_code == 1
     assert "the group skips up to 300 records that it hasn't read: 300 in sales" in result.output
-    assert "To accept that, add --yes; to move positions back only, add --only-back" in result.output
+    assert "To accept that, add --yes; to move offsets only backward, add --only-back" in result.output
     assert operator.objects == {}
     assert typed(monkeypatch, f"{REWIND} 9h", "n").exit_code == 1
     assert operator.objects == {}
@@ -202,7 +205,7 @@ def test_a_rewind_that_skips_nothing_or_may_do_so_is_created_at_once(operator: O
 
 def test_a_dry_run_says_how_to_see_its_plan_and_how_to_run_the_replay(operator: Operator) -> None:
     told = run(f"{REWIND} 9h --dry-run").stdout
-    assert "created as a dry run; kubectl sluice replay plan " in told
+    assert "created as a dry run. To see its plan, run kubectl sluice replay plan " in told
     assert "delete the dry run (kubectl delete replayjob.sluice.dev " in told
 
 
@@ -216,7 +219,8 @@ def test_what_a_rewind_skips_is_asked_about_also_if_nobody_knows(operator: Opera
     result = run(f"{REWIND} 100")
     assert result.exit_code == 1
     assert (
-        "Sluice can't tell whether the group would skip records: the operator hasn't looked at it yet" in result.output
+        "Sluice can't determine whether the group would skip records: the operator hasn't processed it yet"
+        in result.output
     )
 
 
@@ -224,7 +228,7 @@ def test_a_dry_run_that_may_not_be_deleted_is_left_to_the_operator(operator: Ope
     operator.may_delete = False
     result = run(f"{REWIND} 100")
     assert result.exit_code == 0
-    assert "is left for the operator to delete" in result.output
+    assert "the operator will delete it later" in result.output
     (look,) = (body["spec"] for name, body in operator.objects.items() if "-look-" in name)
     assert look["ttlSecondsAfterFinished"] == 60
 
@@ -259,7 +263,7 @@ def test_dead_letters_are_sent_a_second_time_only_after_a_yes(
     result = run(f"{REDRIVE} --from Earliest")
     assert result.exit_code == 1
     assert "ReplayJob n/last-week copied 12 of these offsets" in result.output
-    assert "add --yes; to leave them out, set --from Waiting" in result.output
+    assert "add --yes; to skip them, set --from Waiting" in result.output
     assert typed(monkeypatch, f"{REDRIVE} --from Earliest", "n").exit_code == 1
     assert operator.objects == {}
     assert typed(monkeypatch, f"{REDRIVE} --from Earliest", "y").exit_code == 0
@@ -317,7 +321,7 @@ def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
 ) -> None:
     operator.has_read_returns = True
     said = typed(monkeypatch, f"{REWIND} 1h", "n").stderr
-    assert "; add --only-back to leave such positions where they are" in said
+    assert "; to avoid moving any offset forward, add --only-back" in said
     assert operator.created == []
 
 
@@ -354,7 +358,7 @@ def test_a_script_is_warned_of_a_missing_topic_and_gets_its_replay(operator: Ope
     operator.obstacle = NO_TOPIC
     result = run(f"{COPY} Earliest {flag}")
     assert (result.exit_code, len(operator.created)) == (0, 1)
-    assert result.stderr == f"warning: back can't begin yet: {NO_TOPIC[2]}\n"
+    assert result.stderr == f"warning: back can't start yet: {NO_TOPIC[2]}\n"
 
 
 @pytest.mark.parametrize(("answer", "created"), [("y", 1), ("n", 0)])
@@ -365,13 +369,13 @@ def test_a_terminal_is_asked_at_once_if_a_topic_is_missing(
     monkeypatch.setattr(prompts, "_PLAN_SECONDS", 20)
     monkeypatch.setattr(prompts.asyncio, "sleep", lambda _: pytest.fail("it waits for a plan"))
     result = typed(monkeypatch, f"{COPY} Earliest", answer)
-    assert result.stderr.startswith("warning: topic copy doesn't exist\nCreate the replay all the same")
+    assert result.stderr.startswith("warning: topic copy doesn't exist\nCreate the replay anyway")
     assert (result.exit_code, len(operator.objects)) == (1 - created, created)
 
 
 def test_a_replay_that_is_refused_at_once_is_not_only_reported_as_created(operator: Operator) -> None:
     operator.obstacle = ("Refused", "Refused", "topic copy is compacted")
-    assert run(f"{COPY} Earliest").stderr == "warning: back is refused: topic copy is compacted\n"
+    assert run(f"{COPY} Earliest").stderr == "warning: back was refused: topic copy is compacted\n"
 
 
 def test_the_refusal_of_a_dry_run_names_the_flags_of_its_remedy(operator: Operator) -> None:
@@ -381,7 +385,9 @@ def test_the_refusal_of_a_dry_run_names_the_flags_of_its_remedy(operator: Operat
     operator.obstacle = ("Refused", "Refused", why)
     result = run(f"{COPY} Earliest --dry-run")
     assert result.exit_code == 0
-    assert "to AcceptReordering (--accept-reordering), or to SkipSuperseded (--skip-superseded)," in result.stderr
+    assert (
+        "to AcceptReordering (--accept-reordering), or to SkipSuperseded (--skip-superseded) to skip" in result.stderr
+    )
 
 
 def test_each_flag_that_a_warning_names_exists() -> None:
@@ -392,7 +398,7 @@ def test_each_flag_that_a_warning_names_exists() -> None:
 
 @pytest.mark.parametrize("flags", ["--where=", "--key-regex=", "--key-share=", "--where= --on-error Exclude"])
 def test_an_empty_selection_is_ignored_with_a_warning(operator: Operator, flags: str) -> None:
-    warning = f"warning: {flags.partition('=')[0]} is empty, so it is ignored and leaves no record out\n"
+    warning = f"warning: {flags.partition('=')[0]} is empty, so it is ignored and doesn't filter any records\n"
     created, printed = run(f"{COPY} Earliest {flags}"), run(f"{COPY} Earliest {flags} -o yaml")
     assert [(result.exit_code, result.stderr) for result in (created, printed)] == [(0, warning)] * 2
     assert operator.created == [yaml.safe_load(printed.stdout)["spec"]]

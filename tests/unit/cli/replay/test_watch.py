@@ -79,7 +79,7 @@ def test_a_completed_replay_says_how_much_and_how_long() -> None:
 
 
 def test_a_completed_replay_that_came_to_less_says_what_its_condition_says() -> None:
-    told = "0 records were copied to again, each once; no record lies in the range"
+    told = "0 records were copied to again, each once; the range contains no records"
     ended = job(phase="Completed", **moved(100, records=0), **ready("Completed", told))
     assert told in describe_ending(ended)
 
@@ -89,7 +89,7 @@ def test_a_completed_replay_that_came_to_less_says_what_its_condition_says() -> 
     [
         ("Running", {"secondsLeft": 9}, "1,200 records, 400/s, 9s left"),
         ("Running", {}, "1,200 records, 400/s"),
-        ("Running", {"holding": "group billing is behind"}, "1,200 records, holding: group billing is behind"),
+        ("Running", {"holding": "group billing is behind"}, "1,200 records, waiting: group billing is behind"),
         ("Suspended", {}, "1,200 records, suspended"),
     ],
 )
@@ -106,7 +106,7 @@ def test_piped_output_has_a_line_for_each_change_of_phase_reason_or_tenth(
     printed = capsys.readouterr()
     lines = printed.err.splitlines()
     assert lines[0] == f"february: Pending, ClusterNotFound: {NO_CLUSTER}"
-    assert [line.split(",")[1] for line in lines[1:]] == [" 11 %", " 20 %"]
+    assert [line.split(",")[1] for line in lines[1:]] == [" 11%", " 20%"]
     assert printed.out == "february: Completed, 1,200 records, 1 byte\n"
 
 
@@ -142,7 +142,7 @@ def test_a_terminal_gets_a_bar_instead_of_a_line_for_each_tenth(monkeypatch: pyt
 def test_a_refused_replay_says_why_as_people_wrote_it_and_fails(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    words = "ann revoked its credentials: [/b] [red] :bank: " + "and so on, " * 20
+    words = "ann revoked the replay's credentials: [/b] [red] :bank: " + "and so on, " * 20
     assert watch(monkeypatch, job(phase="Refused", **ready("Refused", words))) == 1
     assert capsys.readouterr().out.splitlines()[-1] == f"february: Refused ({words})"
 
@@ -219,7 +219,7 @@ def test_records_that_were_not_evaluated_come_with_the_command_that_lists_them(
         "kubectl sluice topic search departures --cluster demo --from 2026-11-23T15:00:00Z --to 2026-11-23T19:00:00Z"
         """ --key-prefix=-a --header app=web --where "value.carrier == 'UA'" --unevaluated All -n n"""
     )
-    assert "4 left out, 6 not evaluated" in ending
+    assert "4 not selected, 6 not evaluated" in ending
 
 
 def test_the_command_says_where_it_differs_from_the_replay() -> None:

@@ -62,9 +62,10 @@ async def test_the_group_starts_at_a_record_dated_ahead_and_learns_the_offset_th
     start = await find_start(world, 200 * DAY)
     assert start == TimeStart(1, older=OlderRecords(202, NOW, 1))
     assert describe(start, 200 * DAY) == (
-        "in orders-0, records aren't in order of time: the group starts at offset 1 (dated 1971-02-05T00:00:00Z, far"
-        " ahead of records after it), and so reads 201 offsets that include older records. To avoid that, rewind this"
-        " partition to offset 202, which skips all of them, although at least 1 record is dated at or after the time"
+        "in orders-0, records aren't in timestamp order: the group starts at offset 1 (dated 1971-02-05T00:00:00Z, "
+        "much later than the records that follow it), so it reads 201 offsets that include older records. To avoid "
+        "that, rewind this partition to offset 202, which skips all of those offsets, although at least 1 record is "
+        "dated at or after the requested time"
     )
 
 

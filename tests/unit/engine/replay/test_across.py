@@ -118,7 +118,7 @@ async def test_it_is_done_though_the_source_is_away_whose_credentials_wait_for_i
     world.kafka.unreachable = True
     await world.job.reconcile()
     assert world.job.phase == "Completed"
-    assert "the source's cluster, MessagingCluster kafka/demo: " in str(await world.job.expect_error())
+    assert "the source cluster, MessagingCluster kafka/demo: " in str(await world.job.expect_error())
     assert (there.acls, there.scram) == (set(), {})
     world.kafka.unreachable = False
     await world.job.reconcile()
@@ -175,7 +175,7 @@ async def test_a_cluster_that_fails_is_named(world: World, there: Traces, away: 
     error = await world.job.expect_error()
     assert isinstance(error, KafkaUnreachableError)
     name = "demo" if away == "source" else "other"
-    assert error.message.startswith(f"the {away}'s cluster, MessagingCluster kafka/{name}: ")
+    assert error.message.startswith(f"the {away} cluster, MessagingCluster kafka/{name}: ")
 
 
 async def test_revoked_it_is_cut_off_in_one_cluster_while_the_other_does_not_answer(
@@ -185,7 +185,7 @@ async def test_revoked_it_is_cut_off_in_one_cluster_while_the_other_does_not_ans
     there.at(60, 60, 60, topic="target")
     there.kafka.unreachable = True
     world.job.annotate(revoke="its key leaked")
-    assert "the target's cluster" in str(await world.job.expect_error())
+    assert "the target cluster" in str(await world.job.expect_error())
     assert (world.traces.acls, world.traces.scram, world.job.workers()) == (set(), {}, [])
     there.kafka.unreachable = False
     await world.job.reconcile(2)
@@ -249,7 +249,7 @@ async def test_a_source_that_refuses_an_own_password_has_the_others_used_and_say
     world.traces.refuse_access("CLUSTER_AUTHORIZATION_FAILED")
     await start_across(world, clusterRef={"name": "demo"})
     (warning,) = [said for said in world.job.status["plan"]["warnings"] if "credentials" in said]
-    assert warning.endswith("(the source's cluster, MessagingCluster ns/demo)")
+    assert warning.endswith("(the source cluster, MessagingCluster ns/demo)")
     assert list(there.scram) == [world.job.plan_of_workers().group]
 
 

@@ -53,11 +53,11 @@ async def test_what_was_done_is_done(world: World) -> None:
     [
         (
             "target",
-            "topic target was deleted and created again since then: nothing was copied",
+            "topic target was deleted and created again since then, and nothing was copied",
         ),
         (
             "source",
-            "topic source, was deleted and created again since then: nothing was copied from the new",
+            "topic source, was deleted and created again since then, and nothing was copied from the new",
         ),
     ],
 )
@@ -106,7 +106,7 @@ async def test_what_an_earlier_spec_has_done_stays_done_whatever_comes_later(wor
         world.job.apply(uid=uid)
         await world.job.reconcile()
         assert (world.job.phase, world.job.workers()) == ("AlreadyCompleted", [])
-    assert "was completed at 2026-11-24T00:00:00Z (300 records)" in message(world)
+    assert "already completed at 2026-11-24T00:00:00Z (300 records)" in message(world)
 
 
 # -- the first try moved nothing ---------------------------------------------------------------------------------------
@@ -227,9 +227,7 @@ async def test_that_schemas_changed_since_the_plan_is_still_said_when_the_replay
     put_topic(world, schema={"format": "JSONSchema", "definition": "{}"})
     world.now += timedelta(hours=1)
     await world.job.reconcile(2)
-    (told,) = [
-        text for text in world.job.status["plan"]["warnings"] if "the schemas of topics have changed since plan" in text
-    ]
+    (told,) = [text for text in world.job.status["plan"]["warnings"] if "topic schemas have changed since plan" in text]
     await delete(world)
     world.job.apply(uid="1", validation={})
     await world.job.reconcile()
@@ -245,13 +243,17 @@ async def test_a_redrive_that_skips_now_does_not_say_that_it_fails(world: World)
 
     world.job.apply(uid="0", **redrive("Fail"))
     await world.job.reconcile(2)
-    assert any("whose headers don't name an allowed origin" in text for text in world.job.status["plan"]["warnings"])
+    assert any(
+        "headers don't refer to an origin in spec.redrive.topics" in text
+        for text in world.job.status["plan"]["warnings"]
+    )
     await delete(world)
     world.job.apply(uid="1", **redrive("Skip"))
     await world.job.reconcile()
     assert world.job.phase == "Running"
     assert not any(
-        "whose headers don't name an allowed origin" in text for text in world.job.status["plan"]["warnings"]
+        "headers don't refer to an origin in spec.redrive.topics" in text
+        for text in world.job.status["plan"]["warnings"]
     )
 
 

@@ -61,7 +61,7 @@ def made(world: World) -> list[Any]:
 async def test_until_it_is_approved_there_is_a_plan_and_nothing_else(world: World) -> None:
     said = await waiting(world)
     plan = world.job.status["plan"]["hash"]
-    assert f"plan {plan} needs 1 approval by people other than ann, and has none" in said
+    assert f"plan {plan} needs 1 approval from someone other than ann, and has none" in said
     assert "kubectl sluice replay approve job" in said
     assert (made(world), world.traces.did, world.traces.positions) == ([], ["entered planned"], {})
     assert world.traces.facts == ["Planned"]
@@ -119,7 +119,7 @@ async def test_the_topics_policy_counts_where_it_is_stricter(world: World) -> No
 async def test_history_leaves_a_guarded_topic_only_with_the_approvals_that_it_asks_for(world: World) -> None:
     put_cluster(world, {})
     put_topic(world, topicName="source", replayPolicy={"approvals": 1})
-    assert "needs 1 approval by people other than ann" in await waiting(world)
+    assert "needs 1 approval from someone other than ann" in await waiting(world)
     approve(world, "bob")
     await world.job.reconcile()
     assert world.job.phase == "Running"
@@ -144,7 +144,7 @@ async def test_a_target_that_has_come_into_use_since_the_plan_was_made_is_left_a
     approve(world, "bob")
     await world.job.reconcile()
     assert (world.job.phase, made(world), world.traces.positions) == ("Refused", [], {})
-    assert f"it was planned at 2026-11-24T00:00:00Z, and is refused now: {why}" in message(world)
+    assert f"the replay was planned at 2026-11-24T00:00:00Z, but can no longer run: {why}" in message(world)
 
 
 async def test_by_a_schema_that_changed_since_it_is_another_plan_of_the_same_range_and_needs_approval(
@@ -163,7 +163,7 @@ async def test_by_a_schema_that_changed_since_it_is_another_plan_of_the_same_ran
     assert (world.job.phase, made(world)) == ("AwaitingApproval", [])
     assert plan["partitions"] == before["partitions"]
     assert (plan["hash"] != before["hash"], plan["schemaHash"] != before["schemaHash"]) == (True, True)
-    assert f"the schemas of topics have changed since plan {before['hash']} was made" in plan["warnings"][-1]
+    assert f"topic schemas have changed since plan {before['hash']} was made" in plan["warnings"][-1]
     approve(world, "bob", "cem")
     await world.job.reconcile()
     assert (world.job.phase, world.job.status["approval"]["planHash"]) == ("Running", plan["hash"])
@@ -181,7 +181,7 @@ async def test_a_glass_that_was_broken_for_the_plan_before_doesnt_let_another_on
     world.job.record(glass_broken_by={"user": "dee", "reason": "the shop is down", "at": AT, "planHash": before})
     await world.job.reconcile(2)
     assert (world.job.phase, made(world)) == ("AwaitingApproval", [])
-    assert "dee broke the glass for an earlier plan only" in message(world)
+    assert "The break-glass override by dee applied only to an earlier plan" in message(world)
     again = {"user": "dee", "reason": "still down", "at": AT, "planHash": world.job.status["plan"]["hash"]}
     world.job.record(glass_broken_by=again)
     await world.job.reconcile()
@@ -222,7 +222,7 @@ async def test_a_broken_glass_lets_it_begin_and_nobody_misses_it(world: World) -
     await world.job.reconcile()
     assert world.job.phase == "Running"
     assert world.job.status["approval"]["brokenGlass"] == {"user": "ann", "reason": "the shop is down", "at": AT}
-    loud = "with 0 of the 1 approvals that it needs, since ann broke the glass: the shop is down"
+    loud = "with 0 of 1 required approval, because ann used the break-glass override: the shop is down"
     assert loud in message(world)
     assert world.traces.facts == ["Planned", "GlassBroken", "Started"]
     world.traces.at(100, 100, 100)
@@ -352,7 +352,7 @@ async def test_a_rewind_waits_for_approval_and_all_of_it_is_audited(monkeypatch:
     await world.job.reconcile_until("AwaitingApproval")
     await world.job.reconcile(2)
     planned = world.job.status["rewind"]["hash"]
-    assert f"plan {planned} needs 1 approval by people other than ann" in world.job.message()
+    assert f"plan {planned} needs 1 approval from someone other than ann" in world.job.message()
     assert (world.rewind.list_offsets(), world.rewind.did) == ([100, 100, 100], ["planned"])
     world.job.record(approved_by=[{"user": "bob", "planHash": planned, "at": AT}])
     await world.job.reconcile_until("Completed")

@@ -66,7 +66,9 @@ async def test_one_that_shows_or_leaves_out_more_waits_for_approvals_of_its_own(
     await begun(world, validation=SKIPS)
     assert await again(world, **more) == "AwaitingApproval"
     message = world.job.status["conditions"][0]["message"]
-    assert message.startswith("the replay had begun with another ReplayJob, and this one has other fields that need")
+    assert message.startswith(
+        "the replay was started by an earlier ReplayJob, and this ReplayJob changes fields that need"
+    )
     assert world.job.workers() == []
     approve(world)
     await world.job.reconcile(2)

@@ -92,7 +92,7 @@ async def test_a_dry_run_answers_nothing_about_records_that_others_have_to_appro
         told.append(json.dumps(status).replace(status["plan"]["hash"], "(hash)"))
     assert told[0] == told[1]
     assert "estimate" not in status
-    assert "it would reveal the contents of records, and this replay needs 1 approval" in told[0]
+    assert "it would reveal information about the contents of records, and this replay needs 1 approval" in told[0]
 
 
 async def test_without_a_policy_a_dry_run_tells_what_it_would_take(world: World) -> None:

@@ -80,7 +80,10 @@ async def test_its_end_says_what_was_left_where_it_was(dead: World) -> None:
     assert dead.job.phase == "Completed"
     message = dead.job.status["conditions"][0]["message"]
     assert "records were copied to again, orders" in message
-    assert "; 3 were left out, having reached spec.redrive.maxReplays" in message
-    assert "; 6 can't be sent back, and were left (status.progress.invalidRecords)" in message
-    assert "; 9 point to records that aren't there any more, and were left" in message
+    assert "; 3 dead letters had reached spec.redrive.maxReplays and weren't sent" in message
+    assert (
+        "; 6 dead letters couldn't be routed to a target and weren't sent (see status.progress.invalidRecords)"
+        in message
+    )
+    assert "; 9 dead letters weren't sent, because the original record no longer exists" in message
     assert dead.traces.audit[0]["redrive"]["topics"][0] == {"origin": "orders"}

@@ -24,7 +24,7 @@ async def test_a_replay_into_an_at_most_once_topic_needs_a_consent_that_names_it
     await world.job.reconcile_until("Refused")
     assert "spec.allowRepeatsIn: [target]" in world.job.message()
     await start_replay(world, uid="2", **spec, allowRepeatsIn=["target"])
-    assert any("may get records twice" in warning for warning in world.job.status["plan"]["warnings"])
+    assert any("may receive records twice" in warning for warning in world.job.status["plan"]["warnings"])
 
 
 async def test_a_topic_that_becomes_at_most_once_after_the_plan_stops_the_start(world):
@@ -101,10 +101,10 @@ def redrive_from(origin, format_="Connect"):
         ("alike", "CRC32", None, False, "keep their partition numbers"),
         ("alike", "CRC32", "FNV1a", True, None),
         ("alike", "Custom", "Custom", False, "keep their partition numbers"),
-        ("alike", "CRC32", "Custom", True, "that have a key are unroutable"),
+        ("alike", "CRC32", "Custom", True, "that have a key (they count as unroutable)"),
         ("narrow", None, None, True, "over its 3 partitions with Murmur2"),
         ("narrow", None, "CRC32", True, None),
-        ("narrow", "Custom", "Custom", True, "that have a key are unroutable"),
+        ("narrow", "Custom", "Custom", True, "that have a key (they count as unroutable)"),
         ("gone", None, None, True, "over its 3 partitions with Murmur2"),
     ],
 )
@@ -126,7 +126,7 @@ async def test_a_redrive_places_keys_as_the_targets_writers_do_or_warns(
     ("topic", "format_", "warning"),
     [
         ({"partitions": 3, "allowPartitions": 3}, "Connect", "Partitions were added"),
-        ({}, "Sluice", "place keys differently"),
+        ({}, "Sluice", "assign keys to partitions differently"),
     ],
 )
 async def test_numbers_are_kept_with_a_warning_if_a_topic_of_that_name_was_partitioned_differently(

@@ -11,6 +11,7 @@ from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.range_and_target_warnings import (
     describe_curtailed_range,
     describe_short_retention,
+    explain_empty_plan,
     is_range_warning,
 )
 
@@ -41,6 +42,23 @@ def test_a_revocation_says_that_the_workers_keep_their_access(warning: str) -> N
 def test_a_completed_replay_says_that_its_range_was_shorter(warning: str) -> None:
     assert is_range_warning(warning)
     assert describe_curtailed_range(EMPTY.model_copy(update={"warnings": [warning]}))
+
+
+@pytest.mark.parametrize(
+    "warning",
+    [
+        "no record lies in the range: it ends where it starts",
+        "nothing is read from offset 10 of partition 0, where the next record is 400 days later than the range",
+        "records aren't in order of time, so everything after the start is read in partition 0",
+    ],
+)
+def test_a_continued_replay_keeps_the_warnings_about_its_range(warning: str) -> None:
+    assert is_range_warning(warning)
+
+
+def test_a_completed_replay_says_why_its_range_was_empty() -> None:
+    warning = "no record lies in the range: it ends where it starts"
+    assert explain_empty_plan(EMPTY.model_copy(update={"warnings": [warning]})) == warning
 
 
 def test_a_completed_replay_says_that_the_target_deletes_its_records() -> None:

@@ -214,7 +214,7 @@ async def test_with_skip_gaps_and_expired_offsets_stay_in_the_range_so_that_work
     assert world.job.plan_of_workers().skip_expired
     world.traces.at(100, 100, 100, topic="target")
     await world.job.reconcile_until("Completed")
-    assert "the archive lacks a part of the range" in world.job.message()
+    assert "part of the range is missing from the archive" in world.job.message()
 
 
 async def test_a_time_before_the_archives_beginning_is_refused_but_earliest_is_not(world, archive):

@@ -13,7 +13,9 @@ from tests.unit.engine.replay.planning.test_continuation import FAILS, SAID, SKI
 from tests.unit.engine.replay.replays import put_topic, write_records
 from tests.unit.engine.world import World
 
-LEFT_OUT = "and records that the earlier spec left out aren't copied now (6 invalid). To copy the whole range again"
+LEFT_OUT = (
+    "and records that the earlier spec skipped aren't copied by this run (6 invalid). To copy the whole range again"
+)
 
 
 @pytest.fixture

@@ -177,7 +177,7 @@ async def test_where_quotas_are_not_ours_to_set_it_runs_and_that_is_said(world: 
     world.job.apply(pace={"bytesPerSecond": 100_000})
     await world.job.reconcile(2)
     (warning,) = world.job.status["plan"]["warnings"]
-    assert "because Sluice may not set a quota there" in warning
+    assert "because Sluice isn't allowed to set a quota" in warning
     assert world.job.workers()
     world.delete(JOB)
     await world.job.reconcile()

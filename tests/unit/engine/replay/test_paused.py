@@ -38,8 +38,8 @@ async def test_a_paused_replay_is_suspended_until_the_annotation_is_removed(worl
     assert ready(world) == (
         "False",
         "Paused",
-        "it has processed 180 of 300 offsets, and written 180 records,"
-        " and waits until the annotation sluice.dev/paused is removed",
+        "the replay is suspended; it has processed 180 of 300 offsets and written 180 records. To continue, remove "
+        "the annotation sluice.dev/paused",
     )
     assert {c["type"]: c["status"] for c in world.job.status["conditions"]}["Suspended"] == "True"
     world.job.annotate(paused="false")
@@ -68,7 +68,7 @@ async def test_resumed_while_paused_it_goes_on_only_when_both_let_it(world: Worl
     await running(world)
     world.job.annotate(suspend="one", **PAUSED)
     await world.job.reconcile(2)
-    assert "sluice.dev/paused is removed, and then for sluice.dev/resume" in ready(world)[2]
+    assert "remove the annotation sluice.dev/paused, and then run kubectl sluice replay resume" in ready(world)[2]
     world.job.annotate(resume="2026-12-24T12:00:00Z")
     await world.job.reconcile(2)
     assert (world.job.phase, ready(world)[1], stopped(world)) == ("Suspended", "Paused", True)

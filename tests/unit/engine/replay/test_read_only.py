@@ -22,7 +22,7 @@ async def stop_by_read_only(world: World) -> None:
     error = await world.job.expect_error()
     assert isinstance(error, WaitingError)
     assert error.reason is Reason.READ_ONLY
-    assert "continue from their committed positions" in error.message
+    assert "continues from those positions" in error.message
     assert world.job.workers() == []
     assert world.job.phase == "Suspended"
 

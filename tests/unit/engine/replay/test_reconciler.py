@@ -115,7 +115,7 @@ async def test_without_entry_and_positions_a_running_replay_is_lost(world: World
     assert condition(world, "Failed")[1] == "PositionLost"
 
 
-@pytest.mark.parametrize(("offsets", "told"), [(100, "was completed at"), (60, "started at")])
+@pytest.mark.parametrize(("offsets", "told"), [(100, "this name and spec completed at"), (60, "started at")])
 async def test_what_the_ledger_has_lost_and_the_audit_knows_is_not_done_again(
     world: World, offsets: int, told: str
 ) -> None:
@@ -170,9 +170,9 @@ async def test_a_position_that_went_back_ends_it_for_good(world: World, restart:
     assert condition(world, "Failed")[1:] == (
         "PositionLost",
         (
-            "the committed position of partition 1 went back from 60 to 59; continuing could copy records "
-            "twice: find out which records the target has, and create a ReplayJob of another name that "
-            "begins after them"
+            "the replay's committed position in partition 1 went back from 60 to 59; continuing could copy records "
+            "twice. Check which records the target contains, and create a ReplayJob with a different name whose range "
+            "starts after those records"
         ),
     )
     assert world.job.status["progress"]["positions"] == [60, 60, 60]
@@ -385,5 +385,8 @@ async def test_workers_are_let_skip_what_retention_deleted_and_the_end_says_how_
         )
     await world.job.reconcile(2)
     assert condition(world)[:2] == ("True", "Completed")
-    assert "; 120 offsets are missing: the source's retention deleted them before" in condition(world)[2]
+    assert (
+        "; 120 offsets are missing, because the source's retention deleted the records before they were copied"
+        in condition(world)[2]
+    )
     assert world.job.status["progress"]["expired"] == 120

@@ -34,7 +34,7 @@ async def test_its_workers_lose_their_rights_though_its_spec_cant_be_read(world:
     accept_any_spec(world, monkeypatch)
     world.job.edit(novelty="On")
     put_cluster(world, LOGIN, allowedNamespaces=[])
-    assert "has no workers and no rights" in str(await world.job.expect_error())
+    assert "has no workers and no access to Kafka" in str(await world.job.expect_error())
     assert world.job.workers() == []
     assert not world.traces.scram
     assert not world.traces.acls
@@ -42,7 +42,7 @@ async def test_its_workers_lose_their_rights_though_its_spec_cant_be_read(world:
 
 async def test_its_workers_lose_their_rights_and_get_new_ones_when_it_is_allowed_again(world: World) -> None:
     put_cluster(world, LOGIN, allowedNamespaces=[])
-    assert "has no workers and no rights" in await refused(world)
+    assert "has no workers and no access to Kafka" in await refused(world)
     assert world.job.workers() == []
     assert not world.traces.scram
     assert not world.traces.acls
@@ -62,7 +62,7 @@ async def test_its_workers_lose_their_rights_and_get_new_ones_when_it_is_allowed
 async def test_rights_that_cannot_be_taken_now_are_taken_later(world: World) -> None:
     put_cluster(world, LOGIN, allowedNamespaces=[])
     world.kafka.unreachable = True
-    assert "may still have their rights" in await refused(world)
+    assert "may still have their ACLs" in await refused(world)
     assert world.job.workers() == []
     world.kafka.unreachable = False
     await refused(world)

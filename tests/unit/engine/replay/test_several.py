@@ -48,7 +48,10 @@ async def test_a_topic_that_is_added_later_can_be_copied_alone(world: World) -> 
     await world.job.reconcile()
     assert world.job.phase == "Refused"
     message = world.job.status["conditions"][0]["message"]
-    assert "This spec would copy 600 of them again, so nothing was copied. To copy customers alone, create a" in message
+    assert (
+        "The new spec would copy 600 of those offsets again, so nothing was copied. To copy only customers, create a"
+        in message
+    )
 
 
 async def test_it_is_done_when_all_topics_are(world: World) -> None:
@@ -61,7 +64,7 @@ async def test_it_is_done_when_all_topics_are(world: World) -> None:
     ]
     message = world.job.status["conditions"][-1]["message"]
     assert message.startswith(
-        "600 offsets of 6 partitions of orders, payments are to be copied to orders-2, payments-2"
+        "the plan is to copy 600 offsets in 6 partitions of orders, payments to orders-2, payments-2"
     )
     world.traces.at(100, 100, 100, topic="orders")
     world.traces.at(100, 50, 100, topic="payments")
@@ -95,7 +98,7 @@ async def test_a_position_that_is_lost_is_named_with_its_topic(world: World) -> 
     del world.traces.positions[TopicPartition("payments", 1)]
     await world.job.reconcile()
     assert world.job.phase == "Failed"
-    assert "position of partition 1 of payments is gone" in world.job.status["conditions"][0]["message"]
+    assert "position in partition 1 of payments no longer exists" in world.job.status["conditions"][0]["message"]
 
 
 LONG = Schema("Avro", '"long"')

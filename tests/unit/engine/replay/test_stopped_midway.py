@@ -85,7 +85,9 @@ async def test_until_it_is_known_how_far_it_came_it_says_why_it_has_failed(
     error = await world.job.expect_error()
     del world.kafka.refuses["InitProducerId"]
     assert isinstance(error, KafkaUnreachableError)
-    assert error.message.startswith("the workers failed: shard 0 met an invalid record; its progress isn't known yet: ")
+    assert error.message.startswith(
+        "the workers failed: shard 0 met an invalid record; the replay's final progress can't be read yet: "
+    )
     assert "CONCURRENT_TRANSACTIONS" in error.message
     assert world.job.phase == "Running"
     await world.job.reconcile()
@@ -140,4 +142,4 @@ async def test_cancelled_and_deleted_at_once_and_applied_again_it_says_how_far_i
     world.restart()
     world.job.apply(uid="2", parallelism=3)
     await world.job.reconcile(2)
-    assert "after 195 records" in message(world)
+    assert "after copying 195 records" in message(world)

@@ -49,8 +49,8 @@ async def test_a_suspended_replay_has_its_workers_stopped_and_says_how_far_it_is
         "Suspended": ("True", "Suspended"),
     }
     assert message(world) == (
-        "it has processed 180 of 300 offsets, and written 180 records, and waits for sluice.dev/resume"
-        " (kubectl sluice replay resume job -n ns)"
+        "the replay is suspended; it has processed 180 of 300 offsets and written 180 records. To continue, run "
+        "kubectl sluice replay resume job -n ns (or set the annotation sluice.dev/resume)"
     )
     assert world.job.secret() is not None
     assert world.job.finalizers == ["sluice.dev/replayjob"]
@@ -93,7 +93,7 @@ async def test_a_replay_that_is_suspended_before_it_began_is_planned_and_not_sta
     await world.job.reconcile(3)
     assert world.job.phase == "Suspended"
     assert world.job.status["plan"]["offsets"] == 300
-    assert message(world).startswith("it hasn't begun, and waits for sluice.dev/resume")
+    assert message(world).startswith("the replay is suspended; copying hasn't started. To continue, run")
     assert (world.job.workers(), world.job.secret(), world.traces.did) == ([], None, ["entered planned"])
     world.job.annotate(resume="two")
     await world.job.reconcile(2)
@@ -226,9 +226,9 @@ async def test_a_cancelled_replay_leaves_nothing_behind_and_says_how_far_it_came
         "Failed": ("True", "Cancelled"),
     }
     assert message(world) == (
-        "it was cancelled at 2026-11-24T00:00:00Z: it has processed 180 of 300 offsets, and written 180 records. To"
-        " copy the whole range again, delete this ReplayJob and apply it with another spec.runId. With the same spec,"
-        " it doesn't begin again"
+        "the replay was cancelled at 2026-11-24T00:00:00Z; it has processed 180 of 300 offsets and written 180 "
+        "records. Applying the same spec again won't restart the replay. To copy the whole range again, delete this "
+        "ReplayJob and apply it with another spec.runId"
     )
     assert world.job.status["progress"]["positions"] == [60, 60, 60]
     assert world.traces.did[-4:] == [
@@ -250,7 +250,7 @@ async def test_what_never_moved_a_record_can_be_cancelled(world: World, phase: s
     world.job.annotate(cancel="two")
     await world.job.reconcile(2)
     assert world.job.phase == "Cancelled"
-    assert "begun" in message(world)
+    assert "copying hasn't started" in message(world)
     world.job.apply(uid="2")
     await world.job.reconcile(2)
     assert world.job.phase == "Cancelled"
@@ -267,7 +267,10 @@ async def test_applied_again_it_stays_cancelled_and_says_what_to_do(world: World
     await world.job.reconcile(3)
     assert world.job.phase == "Cancelled"
     assert conditions(world)["Failed"] == ("True", "Cancelled")
-    assert "was cancelled at 2026-11-24T00:00:00Z, after 180 records. To copy the whole range again, " in message(world)
+    assert (
+        "was cancelled at 2026-11-24T00:00:00Z, after copying 180 records. Applying the same spec again won't restart "
+        "the replay. To copy the whole range again, " in message(world)
+    )
     assert "another spec.runId" in message(world)
     assert (world.job.workers(), world.job.finalizers) == ([], [])
 

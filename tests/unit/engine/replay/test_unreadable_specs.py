@@ -31,7 +31,7 @@ async def running(world: World) -> None:
 async def test_its_workers_go_on_until_somebody_suspends_it(world: World, spec: dict[str, object]) -> None:
     await running(world)
     world.job.edit(**spec)
-    assert "Its workers continue with the plan that they have" in str(await world.job.expect_error())
+    assert "Its workers continue with their existing plan" in str(await world.job.expect_error())
     assert not suspended(world)
     world.job.annotate(suspend="one")
     assert "Its workers are suspended" in str(await world.job.expect_error())
@@ -52,7 +52,7 @@ async def test_its_workers_are_stopped_when_its_cluster_becomes_read_only(world:
     await running(world)
     world.job.edit(novelty="On")
     put_cluster(world, {"readOnly": True})
-    assert "is read-only, so this replay can't write there. Its workers are stopped" in str(
+    assert "is read-only, so this replay can't write to it. The workers are stopped" in str(
         await world.job.expect_error()
     )
     assert world.job.workers() == []

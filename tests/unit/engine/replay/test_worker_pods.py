@@ -56,7 +56,7 @@ async def test_refused_pods_are_told_after_a_minute_in_kubernetes_words_until_a_
     assert await ready_after(world, 30) == ("Running", "waiting for the workers to copy records to target")
     reason, message = await ready_after(world, 31)
     assert reason == "WorkersNotStarted"
-    assert f"no pod for 1 worker, because Kubernetes refuses it: pods is forbidden: {QUOTA}." in message
+    assert f"no pod for 1 worker, because Kubernetes rejects the pod: pods is forbidden: {QUOTA}." in message
     world.restart()
     before = len(world.writes)
     assert await ready_after(world, 10) == (reason, message)
@@ -70,7 +70,7 @@ async def test_refused_pods_are_told_after_a_minute_in_kubernetes_words_until_a_
     [
         (QUOTA, "Set spec.template.resources"),
         ("minimum memory usage per Container is 1Gi, but request is 160Mi", "Set spec.template.resources"),
-        ("exceeded quota: budget, requested: pods=1, used: pods=1, limited: pods=1", "Raise the quota"),
+        ("exceeded quota: budget, requested: pods=1, used: pods=1, limited: pods=1", "Increase the quota"),
         ("no PriorityClass with name low was found", "Correct spec.template"),
     ],
 )
@@ -102,7 +102,7 @@ async def test_a_replay_that_misses_its_deadline_still_says_why_its_workers_didn
 async def test_without_events_the_condition_points_to_them(world):
     reason, message = await ready_after(world, 61)
     assert reason == "WorkersNotStarted"
-    assert message.endswith("has no pod for 1 worker: its Events say why")
+    assert message.endswith("has no pod for 1 worker: see the Events of the Job for the reason")
 
 
 async def test_a_refusal_that_is_over_isnt_blamed_while_kubernetes_backs_off(world):
@@ -138,7 +138,7 @@ async def test_a_refusal_that_is_over_isnt_blamed_while_kubernetes_backs_off(wor
 async def test_a_pod_that_doesnt_start_for_a_minute_is_named(world, status, words):
     world.job.put_pod(POD.name, {"phase": "Pending", **status}, annotations=FIRST)
     assert (await ready_after(world, 50))[0] == "Running"
-    assert await ready_after(world, 11) == ("WorkersNotStarted", f"the worker's pod {POD.name} {words}")
+    assert await ready_after(world, 11) == ("WorkersNotStarted", f"worker pod {POD.name} {words}")
 
 
 async def test_a_job_that_a_policy_refuses_is_told_with_the_policys_words(world):
@@ -167,7 +167,7 @@ async def test_an_eviction_is_quoted_while_no_worker_runs_and_when_the_replay_fa
     put_worker(world, build_exit(world, 137), phase="Failed", reason="Evicted", message=f"{words}. ")
     reason, message = await ready_after(world, 10, 70)
     assert reason == "WorkersNotStarted"
-    assert message.endswith(f"has no pod for 1 worker: Kubernetes ended pod {POD.name}: Evicted: {words}")
+    assert message.endswith(f"has no pod for 1 worker: Kubernetes terminated pod {POD.name}: Evicted: {words}")
     world.merge(world.job.workers()[0], {"status": {"conditions": [{"type": "Failed", "status": "True"}]}})
     reason, message = await ready_after(world, 10)
     assert reason == "WorkerFailed"
@@ -179,7 +179,7 @@ async def test_the_deadline_by_which_sluice_ends_a_sidecar_is_not_blamed(world):
     await ready_after(world, 10)
     world.merge(POD, {"status": {"phase": "Failed", "reason": "DeadlineExceeded"}})
     world.merge(world.job.workers()[0], {"status": {"conditions": [{"type": "Failed", "status": "True"}]}})
-    assert "raise spec.template.resources.limits.memory" in (await ready_after(world, 10))[1]
+    assert "increase spec.template.resources.limits.memory" in (await ready_after(world, 10))[1]
 
 
 async def test_positions_of_an_ended_worker_dont_expire_though_its_sidecar_runs(world):
@@ -192,8 +192,8 @@ async def test_positions_of_an_ended_worker_dont_expire_though_its_sidecar_runs(
     ("worker", "words"),
     [
         ({"code": 12, "message": json.dumps({"code": "RANGE_LOST", "error": "records are gone"})}, "records are gone"),
-        ({"code": 137, "reason": "OOMKilled"}, "raise spec.template.resources.limits.memory"),
-        ({"code": 0}, f"Container proxy, which was added to pod {POD.name}, ended with exit code 2"),
+        ({"code": 137, "reason": "OOMKilled"}, "increase spec.template.resources.limits.memory"),
+        ({"code": 0}, f"Container proxy, which was injected into pod {POD.name}, exited with code 2"),
     ],
 )
 async def test_a_failure_is_blamed_on_the_container_that_caused_it(world, worker, words):

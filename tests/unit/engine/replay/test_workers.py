@@ -57,7 +57,7 @@ async def test_a_plan_that_somebody_put_there_before_the_replay_began_is_replace
     assert "tenant-a" in str(world.job.plan_of_workers().rules)
     text = world.get(files(world, "-plan-0"))["data"]["plan.json"]
     assert plan_that_workers_take(world) == hashlib.sha256(text.encode()).hexdigest()
-    assert "had another plan than this replay's, and was replaced" in await read_notes(world)
+    assert "didn't contain this replay's plan, and was replaced" in await read_notes(world)
 
 
 async def test_the_same_plan_in_a_map_that_can_be_edited_is_replaced_too(world: World) -> None:

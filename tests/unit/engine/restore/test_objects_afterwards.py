@@ -104,7 +104,7 @@ async def test_later_replays_know_of_those_before_the_restore(world):
     changed = REPLAY | {"source": {"topic": "orders", "range": {"partitions": [0, 1]}}}
     await reconcile_often(world, key := world.put("ReplayJob", "copy", changed))
     assert world.status(key)["phase"] == "Refused"
-    assert "its progress is no longer known" in world.message(key)
+    assert "Sluice can't determine how far that run got" in world.message(key)
     await reconcile_often(world, key := world.put("ReplayJob", "other", REPLAY | {"dryRun": True}))
     assert "ReplayJob ns/copy may have copied" in "".join(world.status(key)["plan"]["warnings"])
 
@@ -126,9 +126,9 @@ async def test_a_redrive_of_waiting_dead_letters_warns_of_those_that_were_sent_b
     await reconcile_often(world, key)
     warning = "ReplayJob ns/copy may have copied 2 of these offsets"
     assert warning in "".join(world.status(key)["plan"]["warnings"])
-    assert f"some may be there twice, because {warning}" in world.message(key)
+    assert f"some records may be in the target twice, because {warning}" in world.message(key)
     await reconcile_often(world, key := world.put("ReplayJob", "third", spec))
-    assert "earlier Redrives have read all dead letters" in world.message(key)
+    assert "earlier Redrives have already read all dead letters" in world.message(key)
 
 
 @story
@@ -172,7 +172,7 @@ async def test_a_completed_replay_doesnt_run_again_in_a_cluster_of_another_name(
     spec = REPLAY | {"clusterRef": {"name": "new", "namespace": CLUSTER.namespace}}
     await reconcile_often(world, key := world.put("ReplayJob", "copy", spec))
     assert (world.status(key)["phase"], world.find_keys("Job")) == ("Refused", [])
-    assert "its progress is no longer known" in world.message(key)
+    assert "Sluice can't determine how far that run got" in world.message(key)
 
 
 @story
@@ -183,7 +183,7 @@ async def test_former_offsets_in_provenance_headers_arent_taken_for_new_records(
     world.kafka.produce("orders", 0, b"new, at a former offset")
     await reconcile_often(world, key := world.put("ReplayJob", "more", marked | {"skipPresent": {"by": "Provenance"}}))
     assert world.status(key)["phase"] == "Refused"
-    assert "topic orders was restored from an archive since a replay copied it" in world.message(key)
+    assert "topic orders was restored from an archive after a replay copied it" in world.message(key)
 
 
 @story

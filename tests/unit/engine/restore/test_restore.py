@@ -350,7 +350,10 @@ async def test_it_waits_for_approvals_which_the_audit_log_gets(world):
         world.merge(CLUSTER, {"metadata": {"annotations": {APPROVED_BY: record}}})
 
     plan = (await advance(world, 2))["planHash"]
-    assert f"kubectl sluice restore approve demo -n kafka (sluice.dev/approve: {plan})" in world.message(CLUSTER)
+    assert (
+        f"kubectl sluice restore approve demo -n kafka (or set the annotation sluice.dev/approve: {plan})"
+        in world.message(CLUSTER)
+    )
     for user, named in (("ann", plan), ("bob", "another")):
         approve(user, named)
         await advance(world, 1)
@@ -360,7 +363,7 @@ async def test_it_waits_for_approvals_which_the_audit_log_gets(world):
     check_restored(world, lost)
     facts = [(fact["fact"], fact.get("by") or fact.get("requestedBy")) for fact in world.read_facts()]
     assert facts == [("Planned", "ann"), ("Approved", "bob"), ("Started", "ann"), ("Completed", None)]
-    assert entry_of(world.read_facts()[0]).text.startswith("ann asked for a restore of 1 topic and 2 groups as of 20")
+    assert entry_of(world.read_facts()[0]).text.startswith("ann requested a restore of 1 topic and 2 groups as of 20")
 
 
 @story

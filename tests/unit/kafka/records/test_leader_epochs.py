@@ -45,7 +45,8 @@ async def test_records_that_take_the_place_of_copied_ones_end_the_replay_with_a_
 
         brokers.script(FetchRequest, *([None] * 4), lose)
         with pytest.raises(
-            RangeLostError, match=r"source-0: .* offset 12 on are gone .* offset 31; .* begins at offset 12$"
+            RangeLostError,
+            match=r"source-0: .* lost the records from offset 12 onward .* offset 31, .* starts at offset 12$",
         ):
             await run(brokers)
         assert brokers.values == VALUES[:32], "what was copied stays as it is"
@@ -57,7 +58,7 @@ async def test_a_worker_that_goes_on_later_notices_it_too() -> None:
         await run(brokers, assignment(brokers, end=40))
         brokers.write_source((0, 3), (12, 5))
         for _ in range(2):  # and says so again, however often it is started
-            with pytest.raises(RangeLostError, match=r"offset 12 on are gone .* offset 39;"):
+            with pytest.raises(RangeLostError, match=r"lost the records from offset 12 onward .* offset 39,"):
                 await run(brokers)
         assert brokers.values == VALUES[:40]
 
@@ -67,7 +68,8 @@ async def test_where_the_loss_begins_may_not_be_known_later() -> None:
         await run(brokers, assignment(brokers, end=40))
         brokers.write_source((0, 3), (36, 5))
         with pytest.raises(
-            RangeLostError, match=r"offset 36 on, or from an earlier one, .* begins where this one's does$"
+            RangeLostError,
+            match=r"offset 36 onward, and possibly earlier ones, .* starts where this replay's range starts$",
         ):
             await run(brokers)
 
@@ -77,7 +79,9 @@ async def test_records_that_were_replaced_before_they_were_read_are_not_copied(b
     async with Brokers(epochs=[(0, 3), (48, 5)], batches_per_fetch=batches) as brokers:
         frozen = assignment(brokers, end=100, leader_epochs=(3,), limits=ROOMY)
         for _ in range(2):
-            with pytest.raises(RangeLostError, match=r"source-0: .* from offset 48 on are gone .* others have their"):
+            with pytest.raises(
+                RangeLostError, match=r"source-0: .* from offset 48 onward .* other records now have their"
+            ):
                 await run(brokers, frozen)
             assert brokers.values == VALUES[:48], "all that is still there is copied, once"
             assert brokers.position.offset == 48
@@ -104,7 +108,7 @@ async def test_records_of_a_leader_that_was_deposed_are_a_loss_in_the_place_of_a
     async with Brokers(epochs=[(0, 3), (36, 4)]) as brokers:
         await run(brokers, assignment(brokers, end=40))
         brokers.write_source((0, 3), (60, 5))
-        with pytest.raises(RangeLostError, match="gone from the source after an unclean leader election"):
+        with pytest.raises(RangeLostError, match=r"the source lost the records .* in an unclean leader election"):
             await run(brokers)
         assert brokers.values == VALUES[:40]
 

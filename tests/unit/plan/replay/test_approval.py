@@ -113,10 +113,10 @@ def test_who_approves_twice_counts_once_and_keeps_the_first_time() -> None:
 
 def test_what_waits_says_for_whom_and_how() -> None:
     assert ruling(after(("bob", "aaa")), needed=2).waits == (
-        "plan aaa needs 2 approvals by people other than ann, and has 1 (bob). To approve it: kubectl "
-        "sluice replay approve job (sluice.dev/approve: aaa)"
+        "plan aaa needs 2 approvals from someone other than ann, and has 1 (bob) so far. To approve it, run kubectl "
+        "sluice replay approve job (or set the annotation sluice.dev/approve: aaa)"
     )
-    assert "3 approvals by different people (the requester isn't known), and has none" in str(
+    assert "3 approvals from different people (the requester is unknown), and has none" in str(
         ruling({}, needed=2).waits
     )
 
@@ -142,7 +142,7 @@ def test_a_broken_glass_counts_for_one_plan_and_another_one_waits_again(broken_f
     assert ruling(annotations, before=first).approval == first
     said = decide_approval("job", annotations, 1, "bbb", first).waits or ""
     assert said.startswith("plan bbb needs 1 approval")
-    assert said.endswith("dee broke the glass for an earlier plan only")
+    assert said.endswith("The break-glass override by dee applied only to an earlier plan")
 
 
 def test_where_enough_have_approved_no_glass_was_broken() -> None:
@@ -182,9 +182,9 @@ def test_only_what_is_new_is_claimed() -> None:
         (ApprovalVerb.APPROVE, "aaa", "bob", "aaa", None),
         (ApprovalVerb.APPROVE, "aaa 2026-11-24", "bob", "aaa", None),
         (ApprovalVerb.APPROVE, "aaa", "ann", "aaa", "ann requested this replay"),
-        (ApprovalVerb.APPROVE, "bbb", "bob", "aaa", "names plan bbb, but the plan of this replay is aaa"),
-        (ApprovalVerb.APPROVE, "", "bob", "aaa", "names plan (none)"),
-        (ApprovalVerb.APPROVE, "aaa", "bob", None, "has none yet"),
+        (ApprovalVerb.APPROVE, "bbb", "bob", "aaa", "refers to plan bbb, but the plan of this replay is aaa"),
+        (ApprovalVerb.APPROVE, "", "bob", "aaa", "refers to plan (none)"),
+        (ApprovalVerb.APPROVE, "aaa", "bob", None, "doesn't have a plan yet"),
         (ApprovalVerb.BREAK_GLASS, "the shop is down", "ann", None, None),
         (ApprovalVerb.BREAK_GLASS, "  ", "ann", "aaa", "needs a reason"),
         (ApprovalVerb.BREAK_GLASS, "x" * 1001, "ann", "aaa", "at most 1,000 characters"),

@@ -11,6 +11,8 @@ from sluice.api.replay_progress import ReplayProgress
 from sluice.plan.replay.planning.range_and_target_warnings import NOTHING
 from sluice.plan.replay.reports import describe_outcome
 
+WARNED = "the replay completed with warnings: "
+
 
 def plan(offsets: int = 10, unread_from: int | None = None, **values: Any) -> ReplayPlan:
     partition = PartitionRange(partition=0, start=0, end=offsets, shard=0, unread_from=unread_from)
@@ -25,11 +27,17 @@ def progress(records: int, **counts: Any) -> ReplayProgress:
 @pytest.mark.parametrize(
     ("measured", "expected"),
     [
-        (progress(1), "1 record was copied to again, once"),
-        (progress(2000), "2,000 records were copied to again, each once"),
-        (progress(0, filtered=1), "0 records were copied to again; 1 was left out, as the spec asks"),
-        (progress(3, expired=1), "each once; 1 offset is missing: the source's retention deleted it before"),
-        (progress(3, unroutable=2), "each once; 2 can't be sent back, and were left (status.progress.invalidRecords)"),
+        (progress(1), "1 record was copied to again exactly once"),
+        (progress(2000), "2,000 records were copied to again, each exactly once"),
+        (progress(0, filtered=1), "0 records were copied to again; 1 record didn't match the filters"),
+        (
+            progress(3, expired=1),
+            "1 offset is missing, because the source's retention deleted the records before they were copied",
+        ),
+        (
+            progress(3, unroutable=2),
+            "2 dead letters couldn't be routed to a target and weren't sent (see status.progress.invalidRecords)",
+        ),
     ],
 )
 def test_numbers_and_their_words_agree(measured: ReplayProgress, expected: str) -> None:
@@ -39,12 +47,13 @@ def test_numbers_and_their_words_agree(measured: ReplayProgress, expected: str) 
 def test_a_replay_of_nothing_says_that_the_range_was_empty_and_why() -> None:
     warning = f"{NOTHING}: every record is earlier than 2062-12-01T00:00:00Z"
     told = describe_outcome("again", plan(0, warnings=["another", warning]), progress(0))
-    assert told == f"0 records were copied to again; {warning}"
+    assert told == f"the replay completed: 0 records were copied to again; {warning}"
     by_time = describe_outcome(
         "again", plan(from_time="2013-02-01T00:00:00Z", to_time="2013-03-01T00:00:00Z"), progress(0)
     )
     assert by_time.endswith(
-        "no record that was read has a time from 2013-02-01T00:00:00Z on and before 2013-03-01T00:00:00Z"
+        "none of the records that were read has a timestamp at or after 2013-02-01T00:00:00Z and before "
+        "2013-03-01T00:00:00Z"
     )
 
 
@@ -52,9 +61,9 @@ def test_what_another_replay_had_copied_is_said_to_be_there_twice() -> None:
     text = "ReplayJob shop/first copied 5 of these offsets to orders by 2026-11-24T12:00:00Z"
     again = f"{text}: this replay copies them again"
     told = describe_outcome("orders", plan(warnings=["another", again]), progress(5))
-    assert told == f"5 records were copied to orders; some may be there twice, because {text}"
+    assert told == f"{WARNED}5 records were copied to orders; some records may be in the target twice, because {text}"
     assert describe_outcome("orders", plan(warnings=[again] * 3), progress(5)).endswith(
-        " (and 2 more: status.plan.warnings)"
+        " (and 2 more in status.plan.warnings)"
     )
     assert "twice" not in describe_outcome("orders", plan(warnings=[again]), progress(0))
 
@@ -63,42 +72,47 @@ def test_skip_present_that_found_nothing_has_kept_nothing_out() -> None:
     text = "ReplayJob shop/first copied 5 of these offsets to orders by 2026-11-24T12:00:00Z"
     warned = plan(warnings=[f"{text}: this replay copies them again, except those that spec.skipPresent finds there"])
     assert describe_outcome("orders", warned, progress(5)).endswith(
-        f"to orders; some may be there twice, because {text}"
+        f"to orders; some records may be in the target twice, because {text}"
     )
     assert "twice" not in describe_outcome("orders", warned, progress(5, present=5))
 
 
 def test_what_was_asked_for_and_is_not_in_the_plan_is_told_with_what_was_copied() -> None:
-    warning = "open transactions hold partition 0 back: records after the last stable offset are not replayed"
+    warning = "a transaction is still open in partition 0, so records after the last stable offset are not replayed"
     assert describe_outcome("orders", plan(warnings=[warning]), progress(5)) == (
-        "5 records were copied to orders, each once; records behind transactions that were open when the range was"
-        " frozen were left out (status.plan.warnings)"
+        "the replay completed with warnings: 5 records were copied to orders, each exactly once; records after a "
+        "transaction that was still open when the plan was made weren't copied (see status.plan.warnings)"
     )
 
 
 def test_records_that_the_target_soon_deletes_are_not_told_as_if_they_stayed() -> None:
     warning = (
-        "records are as old as 1970-01-21, but topic clicks keeps records for 7 days: it deletes them at "
-        "its next retention check; raise its retention"
+        "the oldest records are dated 1970-01-21, but topic clicks keeps records for 7 days: it deletes them at its "
+        "next retention check; raise its retention"
     )
     told = describe_outcome("clicks", plan(warnings=["another", warning]), progress(5))
-    assert told == f"5 records were copied to clicks, each once; the plan warned: {warning}"
+    assert (
+        told
+        == f"{WARNED}5 records were copied to clicks, each exactly once; the target's retention is too short: {warning}"
+    )
     assert "retention" not in describe_outcome("clicks", plan(warnings=[warning]), progress(0, filtered=5))
 
 
 def test_of_several_topics_those_that_had_nothing_in_the_range_are_named() -> None:
     warning = f"departures: {NOTHING}: every record is earlier than 2026-11-24T11:00:00Z"
     told = describe_outcome("orders-2, departures-2", plan(warnings=[warning]), progress(5))
-    assert told == f"5 records were copied to orders-2, departures-2, each once; {warning}"
-
-
-def test_what_lies_behind_the_range_is_said_to_be_unread() -> None:
-    told = describe_outcome("again", plan(unread_from=10, to_time="2013-03-01T00:00:00Z"), progress(5))
     assert (
-        "; the range ends at offset 10 of partition 0, because the records that Sluice sampled from there on are"
-        in told
+        told == f"the replay succeeded: 5 records were copied to orders-2, departures-2, each exactly once; {warning}"
     )
-    assert "later than 2013-03-01T00:00:00Z" in told
+
+
+def test_an_end_that_rests_on_a_sample_is_mentioned_with_the_way_to_check_it() -> None:
+    told = describe_outcome("again", plan(unread_from=10, to_time="2013-03-01T00:00:00Z"), progress(5))
+    assert told == (
+        "the replay succeeded: 5 records were copied to again, each exactly once; Sluice also sampled the records after"
+        " the range, starting at offset 10 of partition 0, and found no late arrivals"
+        " (to check all of them, set spec.source.range.readToEnd)"
+    )
 
 
 def problem(cause: str, records: int, reason: str = "") -> dict[str, Any]:
@@ -110,18 +124,19 @@ def test_records_that_could_not_be_evaluated_are_counted_apart_from_those_that_d
     measured = progress(1347, filtered=4187, unevaluated=508, expression_problems=problems)
     causes = "the expression can't be evaluated for them: 502 lack a field (MissingField), 6 aren't JSON (NotJSON)"
     assert describe_outcome("again", plan(), measured).split("; ")[1:] == [
-        "3,679 were left out, as the spec asks",
         f"508 records were left out, because {causes}",
+        "3,679 records didn't match the filters",
     ]
     assert describe_outcome("again", plan(), measured, included=True).split("; ")[1:] == [
-        "4,187 were left out, as the spec asks",
         f"508 records were selected, although {causes}",
+        "4,187 records didn't match the filters",
     ]
 
 
 def test_comparisons_of_different_types_are_counted_with_an_example() -> None:
     problems = [problem("DifferentTypes", 9, "value.id == '7' compared int with string")]
     assert describe_outcome("again", plan(), progress(0, filtered=9, expression_problems=problems)).endswith(
-        "9 were left out, as the spec asks; in 9 records, the expression compares values of different types, which are"
-        " never equal, such as at offset 17 of partition 2: value.id == '7' compared int with string"
+        "in 9 records, the expression compares values of different types, which are"
+        " never equal, such as at offset 17 of partition 2: value.id == '7' compared int with string;"
+        " 9 records didn't match the filters"
     )

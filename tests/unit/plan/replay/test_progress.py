@@ -120,7 +120,9 @@ def test_a_failure_that_can_be_gone_on_from_says_how(reason: Reason, message: st
     told = describe_replay_failure(ReplayDecision(ReplayStep.FAIL, reason, message))
     way = "To continue from there, delete this ReplayJob and apply it again"
     assert told == (
-        message if says_it_itself else f"{message.rstrip('.')}. Records committed so far stay in the target. {way}"
+        message
+        if says_it_itself
+        else f"{message.rstrip('.')}. The records that were already copied remain in the target. {way}"
     )
 
 

@@ -13,9 +13,9 @@ def test_who_has_stopped_the_writers_is_told_to_delete_the_replay_too() -> None:
     )
     why = explain_reordering(spec, "again", {}, ["producer 5 wrote to partition 0"])
     assert why is not None
-    assert "Stop the writers" in why
+    assert "Stop the producers first" in why
     assert describe_refused_replay(why).endswith(
-        "leaves those old values out. To try again, delete this ReplayJob and apply it again"
+        "to skip those old values. To try again, delete this ReplayJob and apply it again"
     )
 
 

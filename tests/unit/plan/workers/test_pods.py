@@ -90,7 +90,7 @@ def test_it_is_said_since_when_kafka_is_away_also_by_the_next_operator() -> None
 
 
 def test_a_kafka_that_answers_isnt_called_away() -> None:
-    words = worker_exits([ended(14, 10, code="GAVE_UP", error="a transaction may hold them back")])
+    words = worker_exits([ended(14, 10, code="GAVE_UP", error="an open transaction may be blocking them")])
     found = find_outage(words, None, NOW - timedelta(seconds=400))
     assert found is not None
-    assert (found.reason, found.message) == ("Running", "a transaction may hold them back")
+    assert (found.reason, found.message) == ("Running", "an open transaction may be blocking them")

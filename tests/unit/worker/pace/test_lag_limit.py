@@ -141,7 +141,7 @@ def test_a_throttle_is_heeded_only_if_asked_and_for_a_moment_at_least() -> None:
     ],
 )
 def test_a_rule_that_says_nothing_is_none(bad: dict[str, object]) -> None:
-    with pytest.raises(ValueError, match="can't be waited for"):
+    with pytest.raises(ValueError, match="invalid rule for a group's lag"):
         LagRule.read(bad)
 
 
@@ -166,7 +166,7 @@ def test_of_several_workers_the_most_serious_reason_is_told() -> None:
         WorkerPause(PauseReason.LAG, "120"),
         WorkerPause(PauseReason.LAG, "12345"),
     )
-    assert describe_pauses(pace, [None, throttled]) == "the target's brokers throttle the replay, by 1,500 ms"
+    assert describe_pauses(pace, [None, throttled]) == "the target's brokers are throttling the replay by 1,500 ms"
     assert describe_pauses(pace, [throttled, near, far]) == (
         "group billing is 12,345 records behind; the replay continues when the lag is 50 or less"
     )
@@ -186,7 +186,7 @@ def test_a_group_that_has_committed_nothing_may_have_another_name() -> None:
     said = describe_pauses(pace, [held and WorkerPause.read(held.note)])
     assert said is not None
     assert said.startswith("group biling is 1,500 records behind; the replay continues when the lag is 50 or less")
-    assert "has committed no position there yet: start its consumers, or correct its name" in said
+    assert "hasn't committed any offsets in these topics yet: start its consumers, or correct its name" in said
 
 
 def test_what_nobody_asks_for_any_more_is_not_told() -> None:

@@ -108,7 +108,7 @@ def test_another_factor_counts_from_now_on() -> None:
 
 @pytest.mark.parametrize("bad", [{"factor": 0}, {"factor": -1.0}, {"speed": 2}, {"factor": 1, "longest_gap": 0}, 5])
 def test_what_is_no_rhythm_is_refused(bad: object) -> None:
-    with pytest.raises(ValueError, match=r"rhythm|above zero"):
+    with pytest.raises(ValueError, match=r"invalid settings|above zero"):
         Rhythm.read(bad)
 
 

@@ -89,7 +89,7 @@ function replayCards(replay) {
       [replay.mode]: replay.what, Namespace: namespace, Records: replay.records && count(replay.records),
       "Requested by": replay.requestedBy, "Approved by": replay.approvedBy.join(", ") || null,
     }),
-    percent != null && h(".row", meter(percent, toneOf(replay), "Progress"), `${percent} %`),
+    percent != null && h(".row", meter(percent, toneOf(replay), "Progress"), `${percent}%`),
     h("div.soft", { role: "status" },
       [progress, !progress.includes(message) && message].map((text) =>
         text && h("p", visible(sentence(text))))),

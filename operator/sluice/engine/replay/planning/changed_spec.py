@@ -351,8 +351,8 @@ async def add_waiting_start(context: Context, admin: KafkaAdmin, job: ReplayJob,
     if (rival := start.find_rival(ends)) is not None:
         raise WaitingError(
             Reason.PROGRESSING,
-            f"ReplayJob {rival} has some of the waiting dead letters in its plan: this Redrive is planned when that"
-            " ReplayJob has ended or is deleted",
+            f"ReplayJob {rival} already has some of the waiting dead letters in its plan, so this Redrive waits until "
+            "that ReplayJob finishes or is deleted",
             _AGAIN_SECONDS,
         )
     places = {n: TopicPartition(observed.source.name, n) for n in wanted}
@@ -378,6 +378,6 @@ async def check_still_waiting(context: Context, admin: KafkaAdmin, job: ReplayJo
     if start.find_rival(ends) is None and all(start.reached[number] <= at for number, at in firsts.items()):
         return None
     return (
-        "since this Redrive was planned, another one has taken some of its dead letters, so they would be sent twice."
-        " To send those that are still waiting, create a ReplayJob with another name"
+        "another Redrive has picked up some of these dead letters since this Redrive was planned, so they would be "
+        "sent twice. To send the dead letters that are still waiting, create a ReplayJob with a different name"
     )

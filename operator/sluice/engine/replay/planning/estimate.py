@@ -47,12 +47,12 @@ _SECONDS: Final = 60.0
 
 _RETRY: Final = "To estimate again, delete this ReplayJob and apply it again"
 _SLOW: Final = (
-    "The operator may be short of CPU, or an expression or a schema of this replay is slow, which would slow down its"
-    f" workers, too. {_RETRY}"
+    "Either the operator is short of CPU, or this replay uses a slow expression or schema, which would also slow down "
+    f"its workers. {_RETRY}"
 )
 _FAILED: Final = (
-    "The operator's log says why; if the trial's process was killed, the operator needs a higher memory limit."
-    f" {_RETRY}"
+    "See the operator's log for the reason. If the trial run's process was killed, increase the operator's memory "
+    f"limit. {_RETRY}"
 )
 
 
@@ -66,11 +66,14 @@ def explain_no_estimate(job: ReplayJob, *, withheld: bool, approvals: int) -> st
     if not job.spec.dry_run:
         return None
     if follows_pointers(job.spec) and (job.spec.select or job.spec.exclude_replayed):
-        return "there is no estimate, since only workers read the records that a share group's dead letters stand for"
-    reveals = "there is no estimate, since it would reveal the contents of records"
+        return (
+            "there is no estimate, because a share group's dead letters refer to original records, which only workers "
+            "read"
+        )
+    reveals = "there is no estimate, because it would reveal information about the contents of records"
     if approvals:
         return f"{reveals}, and this replay needs {format_count(approvals, 'approval')}"
-    return f"{reveals}, and its workers would get no credentials" if withheld else None
+    return f"{reveals}, and this replay's workers wouldn't get credentials to read them" if withheld else None
 
 
 async def estimate_dry_run(
@@ -90,7 +93,7 @@ async def estimate_dry_run(
         with name_cluster_in_errors(kafkas.source_label):
             batches = await (await open_source_log(context, kafkas, job, plan)).committed_batches_at(sample_at)
     except KafkaRefusedError as error:
-        return None, f"there is no estimate, since records of the source can't be read: {error.message}. {_RETRY}"
+        return None, f"there is no estimate, because the source's records can't be read: {error.message}. {_RETRY}"
     met = Counter((p, data) for (p, _), data in zip(chosen, batches, strict=True) if data)
     specimens = [
         DryRunBatch(
@@ -106,8 +109,11 @@ async def estimate_dry_run(
         for (p, data), count in met.items()
     ]
     if not specimens:
-        why = "no records were found in the range: their transactions were aborted, or Kafka has deleted them meanwhile"
-        return None, f"there is no estimate, since {why}. {_RETRY}"
+        why = (
+            "no records were found in the range: their transactions were aborted, or Kafka has deleted them in the "
+            "meantime"
+        )
+        return None, f"there is no estimate, because {why}. {_RETRY}"
     rules_by_topic = {topic: build_trial_rules(job.spec, by) for topic, by in zip(sources, schemas, strict=True)}
     full = job.spec.validation is not None and job.spec.validation.samples is Samples.FULL
     try:
@@ -117,11 +123,12 @@ async def estimate_dry_run(
     except TimeoutError:  # the plan is there all the same
         logger.warning("%s: the trial run for its estimate took more than %g s", job.key, _SECONDS)
         return None, (
-            f"there is no estimate, since the trial run on some of the records took more than {_SECONDS:g} s. {_SLOW}"
+            f"there is no estimate, because the trial run on a sample of the records took more than {_SECONDS:g} s. "
+            f"{_SLOW}"
         )
     except (RuntimeError, OSError) as error:  # the error may reveal records, so only the log gets it
-        logger.error("%s: some records of it can't be judged: %s", job.key, error)
-        return None, f"there is no estimate, since the trial run on some of the records failed. {_FAILED}"
+        logger.error("%s: the trial run for its estimate failed: %s", job.key, error)
+        return None, f"there is no estimate, because the trial run on a sample of the records failed. {_FAILED}"
     samples = [SampleRecord.model_validate(sample) for sample in trial_result.samples]
     # A sample without a batch stands for offsets that have no committed records.
     offsets = round(plan.offsets * met.total() / len(chosen))
@@ -186,6 +193,6 @@ async def _run_trial_process(trial: DryRunInput) -> DryRunResult:
     if process.returncode:
         error_lines = errors.decode(errors="replace").strip().splitlines()
         raise RuntimeError(
-            f"judging some records ended with {process.returncode}: {error_lines[-1] if error_lines else 'no word'}"
+            f"the trial run exited with code {process.returncode}: {error_lines[-1] if error_lines else 'no output'}"
         )
     return DryRunResult.from_json(out.decode())

@@ -182,7 +182,10 @@ async def recheck_plan(
     )
     planned, schemas = new_plan.planned, new_plan.schemas
     if planned.plan is None:
-        why = f"it was planned at {conditions.format_time(plan.planned_at)}, and is refused now: {planned.refusal}"
+        why = (
+            f"the replay was planned at {conditions.format_time(plan.planned_at)}, but can no longer run: "
+            f"{planned.refusal}"
+        )
         if isinstance(planned, AlreadyCopied):  # entered as completed, so that it stays refused
             counts, at = Counts(planned.records), conditions.format_time(context.clock())
             entry = replace(entry, state=LedgerState.COMPLETED, uid="", at=at, counts=counts, refusal=why)

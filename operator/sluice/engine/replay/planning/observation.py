@@ -172,8 +172,8 @@ async def _require_topics(admin: KafkaAdmin, names: Sequence[str], where: str | 
         if name not in descriptions:
             raise WaitingError(
                 Reason.TOPIC_NOT_FOUND,
-                f"topic {name} doesn't exist{f' in {where}' if where else ''}: create it as a Topic, or create"
-                " another ReplayJob with the right name",
+                f"topic {name} doesn't exist{f' in {where}' if where else ''}: create it with a Topic object, or "
+                "create another ReplayJob with the correct topic name",
                 _TOPIC_RETRY,
             )
     return descriptions

@@ -76,7 +76,7 @@ from sluice.plan.times import format_time
 
 _PLANNED: Final = (ReplayPhase.PLANNED, ReplayPhase.AWAITING_APPROVAL)
 _STOP_THEM: Final = (
-    "stop the members first, or set spec.rewind.waitForInactiveSeconds, so that the Rewind waits for them"
+    "stop the members first, or set spec.rewind.waitForInactiveSeconds so that the Rewind waits for them to leave"
 )
 _CLAIMS: Final = "ConsumerGroup"
 
@@ -161,7 +161,7 @@ class RewindSteps:
 
     async def prepare(self, job: ReplayJob) -> RewindMove | ReplayReport:
         """Plan a Rewind or its undo; return the offset commit that is due, or a report on why there is none."""
-        if outside := find_tenant_error(self._context, job, "Until then this Rewind moves no position"):
+        if outside := find_tenant_error(self._context, job, "Until then, this Rewind doesn't move any offsets"):
             raise outside
         admin = await self._context.clusters.connect(job.spec.cluster_ref, job.namespace)
         if job.status.rewind is None:
@@ -188,8 +188,8 @@ class RewindSteps:
             return report_rewound(job, done.plan, done.uid, done.at)
         if wish is Wanted.UNDO:
             missing = (
-                f"its entry is missing from ledger topic {LEDGER}, so Sluice doesn't know where the group was before"
-                " (another Rewind can move it to a time or an offset)"
+                f"its entry is missing from ledger topic {LEDGER}, so Sluice doesn't know the group's previous offsets "
+                "(you can still move the group to a time or an offset with another Rewind)"
             )
             return report_rewind_refused(job, missing)
         if entry is not None and entry.state is RewindState.CANCELLED:
@@ -199,7 +199,7 @@ class RewindSteps:
             await ledger.write(cancelled)
             return report_rewind_cancelled(job, cancelled.uid, cancelled.at)
         if wish is Wanted.SUSPEND:
-            return report_suspended(job, "nothing has been moved, and it")
+            return report_suspended(job, "no offsets have been moved")
         return await self._prepare_move(job, admin, ledger, entry, group_state)
 
     async def _prepare_move(
@@ -208,7 +208,7 @@ class RewindSteps:
         rewind, now = job.spec.rewind, self._context.clock()
         if self._is_overdue(job):
             limit = job.spec.active_deadline_seconds
-            message = f"the Rewind wasn't done within activeDeadlineSeconds ({limit} s), and no position was moved"
+            message = f"the Rewind didn't finish within activeDeadlineSeconds ({limit} s), and no offsets were moved"
             return report_failed(Reason.DEADLINE_EXCEEDED, message, None)
         if entry is None and not job.spec.dry_run and (why := await self._audit.explain_lost_entry(job)) is not None:
             return report_rewind_refused(job, why)
@@ -326,7 +326,7 @@ def explain_foreign_group(context: Context, job: ReplayJob) -> str | None:
     owner = find_owners(staying, cluster).get(group)
     if owner is None or owner.namespace == job.namespace:
         return None
-    return f"group {group} belongs to {owner}: only a ReplayJob of namespace {owner.namespace} may move its positions"
+    return f"group {group} belongs to {owner}, so only a ReplayJob in namespace {owner.namespace} may move its offsets"
 
 
 def list_declared_topics(context: Context, job: ReplayJob) -> set[str]:
@@ -342,7 +342,11 @@ def describe_mistaken_name(context: Context, job: ReplayJob) -> str:
     name = job.spec.rewind.group
     body = context.index.get(Key(_CLAIMS, job.namespace, name))
     id_ = name if body is None else body["spec"].get("groupId", name)
-    return "" if id_ == name else f". ConsumerGroup {name} has the groupId {id_}: a Rewind needs that id"
+    return (
+        ""
+        if id_ == name
+        else f". ConsumerGroup {name} has the groupId {id_}, and a Rewind needs that id instead of the object's name"
+    )
 
 
 async def observe_rewind(

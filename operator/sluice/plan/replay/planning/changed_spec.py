@@ -37,10 +37,12 @@ from sluice.plan.text import format_count, join_some
 _MOST_NAMED: Final = 20
 _WHOLE: Final = "To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
 _RECREATED: Final = (
-    "this ReplayJob had started with another spec, and one of its topics was deleted and created again since then"
+    "this ReplayJob started earlier with a different spec, and one of its topics was deleted and created again since "
+    "then"
 )
 _IN_ORDER: Final = (
-    f"{_WHOLE}. Let that range end no earlier than the earlier spec's, so that the newest values come last"
+    f"{_WHOLE}. Make sure that the new range ends no earlier than the previous range, so that the newest values are "
+    "written last"
 )
 
 
@@ -108,9 +110,9 @@ def explain_out_of_order(
     if not (early := [_name_place(span.place) for span in left if may_reorder(span, done)]):
         return None
     return (
-        f"another spec of this ReplayJob has copied later records of {join_some(early)}, so old values would come after"
-        " newer ones. If the target's consumers can handle reordered values, delete this ReplayJob and apply it with"
-        f" spec.ordering: AcceptReordering. {_IN_ORDER}"
+        f"an earlier spec of this ReplayJob already copied later records of {join_some(early)}, so old values would "
+        "come after newer ones. If the target's consumers can handle reordered values, delete this ReplayJob and apply "
+        f"it with spec.ordering: AcceptReordering. {_IN_ORDER}"
     )
 
 
@@ -210,10 +212,14 @@ def _merge_warnings(whole: ReplayPlan, base: ReplayPlan) -> list[str]:
 
 def _describe_continuation(own: ReplayHashes, done: int, offsets: int, runs: Sequence[EarlierReplay]) -> str:
     text = (
-        f"{done:,} of {offsets:,} offsets were copied with an earlier spec of this ReplayJob: this run copies the rest"
+        f"{done:,} of {offsets:,} offsets were copied with an earlier spec of this ReplayJob, so this run copies only "
+        "the rest"
     )
     if not done:
-        text = "an earlier spec of this ReplayJob froze the range and copied none of it: this run copies that range"
+        text = (
+            "an earlier spec of this ReplayJob planned the range but copied none of it, so this run copies that same "
+            "range"
+        )
     if expired := sum(run.counts.expired for run in runs):
         text += f"; the earlier spec skipped {format_count(expired, 'offset')} that the source's retention deleted"
     return f"{text}; {left_out}" if (left_out := _describe_left_out(own, runs)) else text
@@ -224,12 +230,12 @@ def _describe_left_out(own: ReplayHashes, runs: Sequence[EarlierReplay]) -> str:
     excluded = [run for run in runs if run.likeness and run.likeness.on_error is OnError.EXCLUDE]
     counts = {
         "invalid": sum(run.counts.invalid for run in runs),
-        "replayed too often": sum(run.counts.exhausted for run in runs),
-        "impossible to send back": sum(run.counts.unroutable for run in runs),
+        "over the limit of spec.redrive.maxReplays": sum(run.counts.exhausted for run in runs),
+        "unroutable": sum(run.counts.unroutable for run in runs),
         "excluded by spec.select": sum(run.counts.filtered for run in excluded) * (own.on_error is OnError.INCLUDE),
     }
     summary = ", ".join(f"{count:,} {why}" for why, count in counts.items() if count)
-    return f"records that the earlier spec left out aren't copied now ({summary})" if summary else ""
+    return f"records that the earlier spec skipped aren't copied by this run ({summary})" if summary else ""
 
 
 def _build_already_copied(own: ReplayHashes, plan: ReplayPlan, runs: Sequence[EarlierReplay]) -> AlreadyCopied:
@@ -251,9 +257,9 @@ def _explain_refusal(
 ) -> str | None:
     if any(not run.known for run in runs):
         return (
-            "this ReplayJob had started with another spec, and its progress is no longer known: find out "
-            "which records the target has, and apply it with a range that begins after them and another "
-            f"spec.runId. {_WHOLE}"
+            "this ReplayJob started earlier with a different spec, and Sluice can't determine how far that run got. "
+            "Check which records the target contains, and then apply the ReplayJob with a range that starts after "
+            f"those records and with another spec.runId. {_WHOLE}"
         )
     if others := [run for run in runs if not _is_alike(own, run)]:
         return _explain_other_records(list_ranges(plan), _find_latest(others))
@@ -265,22 +271,24 @@ def _explain_refusal(
 def _explain_other_records(wanted: Sequence[CopiedRange], last: EarlierReplay) -> str:
     """The refusal of a spec that overlaps an earlier one, but selects or changes records differently."""
     again = (
-        f"This spec would copy {count_common_offsets(index_ranges(wanted), last.done):,} of them again, "
-        "so nothing was copied"
+        f"The new spec would copy {count_common_offsets(index_ranges(wanted), last.done):,} of those offsets again, so "
+        "nothing was copied"
     )
     if last.finished:
         new = _find_untouched_topics(wanted, last)
-        alone = f"To copy {join_some(new)} alone, create a ReplayJob of another name for that. " if new else ""
-        return f"this ReplayJob copied {last.offsets:,} offsets with another spec {last.when}. {again}. {alone}{_WHOLE}"
+        alone = f"To copy only {join_some(new)}, create a separate ReplayJob with a different name. " if new else ""
+        return (
+            f"this ReplayJob already copied {last.offsets:,} offsets with a different spec {last.when}. {again}. "
+            f"{alone}{_WHOLE}"
+        )
     ways = [
-        *(["apply the earlier spec again, which continues where it stopped"] if last.open else []),
-        "begin the range at those offsets",
-        "set another spec.runId, which copies the whole range",
+        *(["apply the earlier spec again to continue where it stopped"] if last.open else []),
+        "start the range at the offsets where the earlier spec stopped",
+        "set another spec.runId to copy the whole range",
     ]
     return (
-        f"this ReplayJob had started with another spec, and copied {last.offsets:,} of "
-        f"{last.plan.offsets:,} offsets: {_describe_positions(last)}. {again}. Delete this ReplayJob, and "
-        f"{'; or '.join(ways)}"
+        f"this ReplayJob started earlier with a different spec, and copied {last.offsets:,} of {last.plan.offsets:,} "
+        f"offsets: {_describe_positions(last)}. {again}. Delete this ReplayJob, and then {', or '.join(ways)}"
     )
 
 
@@ -303,8 +311,8 @@ def _find_untouched_topics(wanted: Sequence[CopiedRange], last: EarlierReplay) -
 
 def _explain_inexact_rest(runs: Sequence[EarlierReplay]) -> str:
     return (
-        f"an earlier spec of this ReplayJob copied a part of this range {_find_latest(runs).when}, and Sluice"
-        f" can't copy exactly what is left of it. {_IN_ORDER}"
+        f"an earlier spec of this ReplayJob copied part of this range {_find_latest(runs).when}, and Sluice can't "
+        f"determine exactly which records remain to be copied. {_IN_ORDER}"
     )
 
 
@@ -326,11 +334,12 @@ def describe_missing(
         return "apply that spec to complete it"
     places = join_some([f"{_name_place(span.place)} from {span.start} to {span.end}" for span in missing], _MOST_NAMED)
     text = (
-        f"records of {format_count(sum(span.end - span.start for span in missing), 'offset')} may be missing: {places}"
+        f"the records at {format_count(sum(span.end - span.start for span in missing), 'offset')} may be missing from "
+        f"the target: {places}"
     )
     way = f"{text}. To copy them, delete this ReplayJob and apply it with only those partitions"
     if not any(span.since or span.until for span in missing):
         return f"{way} and offsets in its range"
     # With the same partitions and times it would be this very spec.
     fewer = len({span.place for span in missing}) < len(plan.partitions)
-    return f"{way} in its range, and with the times that status.plan has" if fewer else text
+    return f"{way} in its range, and with the times from status.plan" if fewer else text

@@ -43,10 +43,15 @@ def explain_missing_consent(spec: ReplayJobSpec, at_most_once: Collection[str]) 
     """The reason to refuse a replay that delivers records again in these topics, or None."""
     if not (names := sorted(set(at_most_once) - set(spec.allow_repeats_in or ()))):
         return None
-    how = "this Rewind makes the group read records again" if spec.mode is Mode.REWIND else "a replay repeats records"
+    how = (
+        "this Rewind makes the group read records again"
+        if spec.mode is Mode.REWIND
+        else "a replay delivers records a second time"
+    )
     return (
-        f"{name_items('topic', names, 'have')} delivery: AtMostOnce, and {how}. If consumers can take that, create the"
-        f" ReplayJob again with spec.allowRepeatsIn: [{', '.join(sorted(at_most_once))}] (--allow-repeats-in)"
+        f"{name_items('topic', names, 'are')} set to delivery: AtMostOnce, but {how}. If the consumers can handle "
+        f"duplicates, create the ReplayJob again with spec.allowRepeatsIn: [{', '.join(sorted(at_most_once))}] "
+        "(--allow-repeats-in)"
     )
 
 
@@ -54,8 +59,8 @@ def explain_refused_delivery(spec: ReplayJobSpec, declared: DeclaredDelivery) ->
     """The reason to refuse a Copy or a Redrive of one source topic, or None."""
     if _is_by_key(spec) and declared.partitioners.get(spec.target.topic) is Partitioner.CUSTOM:
         return (
-            f"topic {spec.target.topic} has partitioner: Custom, so Sluice doesn't know the partition of a key: set"
-            " spec.target.partitioning to Preserve or Explicit"
+            f"topic {spec.target.topic} is set to partitioner: Custom, so Sluice can't determine which partition a key "
+            "belongs to: set spec.target.partitioning to Preserve or Explicit"
         )
     return explain_missing_consent(spec, declared.at_most_once)
 
@@ -71,7 +76,8 @@ def list_delivery_warnings(
 ) -> list[str]:
     """Warnings about repeats that have a consent, and about keys that won't be where the target's writers put them."""
     warnings = [
-        f"topic {name} has delivery: AtMostOnce, and its consumers may get records twice (spec.allowRepeatsIn)"
+        f"topic {name} is set to delivery: AtMostOnce, but its consumers may receive records twice, as "
+        "spec.allowRepeatsIn allows"
         for name in declared.at_most_once
     ]
     placement = declared.place_in_target(target)
@@ -83,10 +89,10 @@ def list_delivery_warnings(
         splits_keys = not declared.place_in_source(source).matches(placement)
     if splits_keys:
         has = f"partitioner: {placement.known}" if placement.known else format_count(placement.partitions, "partition")
-        remedy = ": set spec.target.partitioning to ByKey" if placement.can_place_keys else ""
+        remedy = ". To avoid that, set spec.target.partitioning to ByKey" if placement.can_place_keys else ""
         warnings.append(
-            f"topic {target.name} has {has}, but records go to partitions by the numbers that they have in"
-            f" {source.name}, so a key can end up in two partitions{remedy}"
+            f"topic {target.name} has {has}, but this replay chooses each record's partition from its partition "
+            f"number in {source.name}, so records with the same key can end up in two partitions{remedy}"
         )
     return warnings
 
@@ -99,24 +105,32 @@ def warn_of_redriven_keys(spec: ReplayJobSpec, declared: DeclaredDelivery, route
     letters, target = f"the dead letters of {route.origin}", f"topic {route.target}"
     if route.by_key and not placement.can_place_keys:
         return (
-            f"{target} has partitioner: Custom, and isn't known to be partitioned like {route.origin}, so {letters}"
-            " that have a key are unroutable. Choose a target with the same partitioner and number of partitions"
+            f"{target} is set to partitioner: Custom, and may be partitioned differently from {route.origin}, so "
+            f"Sluice can't choose a partition for {letters} that have a key (they count as unroutable). Choose a "
+            "target with the same partitioner and number of partitions as the origin"
         )
-    remedy = "" if placement.known else ": set spec.partitioner in its Topic, and create another ReplayJob"
+    remedy = (
+        ""
+        if placement.known
+        else ". To avoid that, set spec.partitioner in its Topic object, and create another ReplayJob"
+    )
     if route.by_key:
         return (
-            f"{target} declares no partitioner, so {letters} are distributed by key over its {placement.partitions}"
-            f" partitions with {placement.partitioner}, Java's default. If its writers use another partitioner, a key"
-            f" can end up in two partitions{remedy}"
+            f"{target} doesn't specify a partitioner, so {letters} are distributed by key over its "
+            f"{placement.partitions} partitions with {placement.partitioner}, the Java client's default. If the "
+            f"topic's producers use another partitioner, records with the same key can end up in two partitions{remedy}"
         )
     # Sluice's own dead letters come from a copy's source, which may be a topic of the same name in another cluster.
     if route.target != route.origin or spec.redrive.format is DeadLetterFormat.SLUICE:
-        doubt = f"If the writers of {target} place keys differently"
+        doubt = f"If the producers of {target} assign keys to partitions differently"
     elif route.target in declared.grown:
-        doubt = f"Partitions were added to {target}. If that was after a record failed"
+        doubt = f"Partitions were added to {target}. If that happened after a record failed"
     else:
         return None
-    return f"{letters} keep their partition numbers. {doubt}, a key can end up in two partitions{remedy}"
+    return (
+        f"{letters} keep their partition numbers. {doubt}, records with the same key can end up in two "
+        f"partitions{remedy}"
+    )
 
 
 def _is_by_key(spec: ReplayJobSpec) -> bool:

@@ -57,11 +57,13 @@ class RepeatFinder:
             jobs = "ReplayJob" if more == 1 else "ReplayJobs"
             messages.append(f"{more:,} more {jobs} copied some of these offsets to {to}")
         if messages and self._spec.mode is Mode.REDRIVE and not is_redrive_from_waiting(self._spec):
-            messages.append("to leave out what earlier Redrives have sent, set spec.source.range.from.at to Waiting")
+            messages.append(
+                "to skip the dead letters that earlier Redrives already sent, set spec.source.range.from.at to Waiting"
+            )
         if self._unreadable:
             messages.append(
-                f"{_PERHAPS}{to}: ReplayJob {', '.join(self._unreadable)} copied to it,"
-                " and this release of Sluice can't read in the ledger which records. A later release wrote that entry"
+                f"{_PERHAPS}{to}: ReplayJob {', '.join(self._unreadable)} copied records there, but this version of "
+                "Sluice can't determine which records, because a newer version wrote that replay's ledger entry"
             )
         return messages
 
@@ -99,4 +101,4 @@ def describe_repeats(plan: ReplayPlan, present: int) -> str | None:
     """
     messages = [text if present else text.removesuffix(_BUT_PRESENT) for text in plan.warnings]
     quoted = quote_first_warning([text.removesuffix(_AGAIN) for text in messages if text.endswith(_AGAIN)])
-    return quoted and f"some may be there twice, because {quoted}"
+    return quoted and f"some records may be in the target twice, because {quoted}"

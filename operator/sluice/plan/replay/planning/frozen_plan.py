@@ -38,6 +38,7 @@ from sluice.plan.replay.planning.plan_input import (
 )
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_and_target_warnings import Ranges, is_range_warning
+from sluice.plan.text import format_count
 
 _SCHEMAS: Final = ("schema_hash", "source_schema_hash", "target_schema_hash", "schema_map")
 _OBJECT_BYTES: Final = 1_572_864
@@ -226,7 +227,7 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
     lists = {"schema_map": {"__all__": set(LISTS)}}  # which the plans of earlier releases lack
     if [topic.model_dump(exclude=lists) for topic in topics] == [topic.model_dump(exclude=lists) for topic in before]:
         return plan
-    warning = f"the schemas of topics have changed since plan {plan.hash} was made: this plan uses the new ones"
+    warning = f"topic schemas have changed since plan {plan.hash} was made, so this plan uses the new schemas"
     changed = topic_schemas[0] if plan.topics is None else {"topics": topics}
     new = (text for text in later.warnings if text not in plan.warnings and not is_range_warning(text))
     updated = plan.model_copy(update={**changed, "warnings": [*plan.warnings, warning, *new]})
@@ -367,9 +368,9 @@ def explain_large_plan(plan: ReplayPlan) -> str | None:
     if size + _OTHER_BYTES <= _OBJECT_BYTES:
         return None
     return (
-        f"the plan of {len(plan.partitions):,} partitions takes {math.ceil(size / 1024):,} KiB, but Kubernetes has "
-        f"room for {(_OBJECT_BYTES - _OTHER_BYTES) // 1024:,} KiB of it in a ReplayJob: create several "
-        "ReplayJobs, each for some of the topics or partitions"
+        f"the plan for {format_count(len(plan.partitions), 'partition')} takes {math.ceil(size / 1024):,} KiB, but "
+        f"Kubernetes can store at most {(_OBJECT_BYTES - _OTHER_BYTES) // 1024:,} KiB of plan in a ReplayJob: split "
+        "the topics or partitions among several ReplayJobs"
     )
 
 

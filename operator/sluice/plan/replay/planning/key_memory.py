@@ -29,8 +29,8 @@ def key_memory_warnings(to_remember: Iterable[tuple[int, int]]) -> list[str]:
         return []
     return [
         (
-            f"a worker can track at most {MOST_ENTRIES:,} distinct keys and ids, and one worker has to scan {most:,}"
-            " records. If these have more distinct keys and ids than that, the replay fails, usually before it copies"
-            f" anything. To avoid that, {ADVICE}"
+            f"a worker can track at most {MOST_ENTRIES:,} distinct keys and ids, and one worker has to scan {most:,} "
+            "records. If those records contain more distinct keys and ids than the limit, the replay fails, usually "
+            f"before it copies anything. To avoid that, {ADVICE}"
         )
     ]

@@ -50,7 +50,7 @@ def list_writers_between(before: WriterSample, after: WriterSample) -> tuple[str
         if others := changed - after.replays:
             writes += [f"producer {id_} wrote to partition {place.partition} {when}" for id_ in sorted(others)]
         elif not changed:
-            writes.append(f"the end of partition {place.partition} moved {when}")
+            writes.append(f"records were appended to partition {place.partition} {when}")
     return tuple(writes)
 
 
@@ -111,9 +111,9 @@ def undated_warning(topic: str, found: Mapping[TopicPartition, ProducerState], s
         return None
     place, producer = min(found.items(), key=lambda item: item[0])
     return (
-        f"producer {producer.producer_id} may still write to {topic}-{place.partition}: it wrote nothing "
-        f"within {seconds:g} seconds, but the timestamps of its records don't show when it last did. If "
-        "it writes during the replay, old values come after newer ones: stop it first"
+        f"producer {producer.producer_id} may still be writing to {topic}-{place.partition}. It wrote nothing during "
+        f"the {seconds:g} seconds that Sluice watched, but its record timestamps don't show when it last wrote. If it "
+        "writes during the replay, old values will come after newer ones, so stop the producer first"
     )
 
 

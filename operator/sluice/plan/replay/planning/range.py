@@ -133,24 +133,24 @@ def explain_refused_range(chosen: Range, source: TopicDescription, known: Snapsh
             f" {', '.join(map(str, missing[:5]))}: correct {field}.partitions"
         )
     if strange := sorted({override.partition for override in chosen.overrides} - set(wanted)):
-        return f"partition {strange[0]} isn't replayed: correct {field}.overrides"
+        return f"partition {strange[0]} isn't replayed, so it can't have an override: correct {field}.overrides"
     for reference in range_snapshots(chosen):
         if isinstance(snapshot := known.get(reference) or refuse_unknown_snapshot(str(reference)), NoSnapshot):
             return snapshot.why
         if snapshot.topic_ids.get(source.name, source.id) != source.id:
             return (
-                f"topic {source.name} was deleted and created again after snapshot {snapshot.name} was taken, or "
-                "restored from an archive, so the snapshot's offsets belong to other records now: set another bound "
-                f"in {field}"
+                f"topic {source.name} was deleted and created again, or restored from an archive, after snapshot "
+                f"{snapshot.name} was taken, so the snapshot's offsets now refer to different records: set a different "
+                f"start or end in {field}"
             )
     for number in wanted:
         for bound in _bounds_of(chosen, number):
             place = TopicPartition(source.name, number)
             if (ref := _reference(bound)) and place not in (taken := _require_snapshot(ref, known)).positions:
                 return (
-                    f"group {taken.group} had no position in partition {number} of {source.name} when snapshot "
-                    f"{taken.name} was taken: leave the partition out of {field}.partitions, or set a bound for "
-                    f"it in {field}.overrides"
+                    f"group {taken.group} had no committed offset in partition {number} of {source.name} when snapshot "
+                    f"{taken.name} was taken: leave the partition out of {field}.partitions, or set its range in "
+                    f"{field}.overrides"
                 )
     return None
 

@@ -35,19 +35,22 @@ _MILLISECOND: Final = timedelta(milliseconds=1)
 ARCHIVE_LACKS: Final = "the archive lacks"
 NOT_READ: Final = "which this replay doesn't read"
 CURTAILED: Final = {
-    _BEHIND_TRANSACTIONS: "records behind transactions that were open when the range was frozen were left out",
-    _ENDS: "the range reaches beyond the end that its partitions had when the plan was made",
-    DELETED: "the beginning of the range was already deleted",
-    UNDATED: "records without a timestamp may have been left out",
-    ARCHIVE_LACKS: "the archive lacks a part of the range",
-    NOT_READ: "the range reaches into another topic of the same name, which wasn't read",
+    _BEHIND_TRANSACTIONS: "records after a transaction that was still open when the plan was made weren't copied",
+    _ENDS: "the requested range extends past the newest records that existed when the plan was made",
+    DELETED: "Kafka had already deleted the beginning of the range",
+    UNDATED: "records without a timestamp may have been skipped",
+    ARCHIVE_LACKS: "part of the range is missing from the archive",
+    NOT_READ: "part of the range belongs to another topic with the same name, which wasn't read",
 }
 """Phrases that identify warnings about a shortened range, each with its text for the replay's outcome."""
-NOTHING: Final = "no record lies in the range"
+NOTHING: Final = "the range contains no records"
 _NONE: Final = "records, but none in the range"
 _NO_OFFSET: Final = "there is no offset"
-_UNREAD: Final = "nothing is read from"
-_OF_THE_RANGE: Final = (*CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, UNORDERED)
+_UNREAD: Final = "the replay stops reading at"
+_OLD_NOTHING: Final = "no record lies in the range"
+_OLD_PHRASES: Final = (_OLD_NOTHING, "nothing is read from", "records aren't in order of time")
+"""The wording of `NOTHING`, `_UNREAD` and `UNORDERED` in plans from before 0.4, which the ledger keeps."""
+_OF_THE_RANGE: Final = (*CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, UNORDERED, *_OLD_PHRASES)
 """Phrases that identify the warnings about a range."""
 _JANUARY_1970_MS: Final = 31 * 86_400_000
 _MANY: Final = 1_000_000
@@ -70,11 +73,11 @@ def range_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, now: d
     if short:
         most = max(ends[n] for n in short)
         messages.append(
-            f"{_name_partitions(short, 'end')} before offset {most}: {_ENDS}"
-            f" {'it' if len(short) == 1 else 'they'} ended at planning"
+            f"{_name_partitions(short, 'end')} before offset {most}, so {_ENDS} "
+            f"{'that partition' if len(short) == 1 else 'those partitions'} ended when the plan was made"
         )
     if (latest := max((bounds.to_time for bounds in asked.values() if bounds.to_time), default=now)) > now:
-        messages.append(f"{_format_second(latest)} is in the future: {_ENDS} its partitions end now")
+        messages.append(f"{_format_second(latest)} is in the future, so {_ENDS} the partitions currently end")
     return messages
 
 
@@ -97,18 +100,18 @@ def find_deleted_records(asked: Mapping[int, AskedBounds], observed: PlanInput) 
 def describe_curtailed_range(plan: ReplayPlan) -> str | None:
     """A clause on why the plan covers less than the requested range; None if it covers all."""
     summaries = [summary for part, summary in CURTAILED.items() if any(part in warning for warning in plan.warnings)]
-    return f"{', and '.join(summaries)} (status.plan.warnings)" if summaries else None
+    return f"{', and '.join(summaries)} (see status.plan.warnings)" if summaries else None
 
 
 def describe_short_retention(plan: ReplayPlan) -> str | None:
     """A clause on a target whose retention soon deletes the copied records; None unless the plan warned of it."""
     quoted = quote_first_warning([text for text in plan.warnings if _VANISHES in text])
-    return quoted and f"the plan warned: {quoted}"
+    return quoted and f"the target's retention is too short: {quoted}"
 
 
 def quote_first_warning(messages: Sequence[str]) -> str | None:
     """The first of some warnings of a plan, with the number of others; None if there is none."""
-    more = f" (and {len(messages) - 1} more: status.plan.warnings)" if len(messages) > 1 else ""
+    more = f" (and {len(messages) - 1} more in status.plan.warnings)" if len(messages) > 1 else ""
     return f"{messages[0]}{more}" if messages else None
 
 
@@ -126,25 +129,25 @@ def transaction_warnings(
     # The earliest transaction holds a partition back: it is put into the mapping last, and so stays.
     latest_first = sorted(observed.open_transactions, key=lambda t: t.first_offset, reverse=True)
     earliest = {t.partition: t for t in latest_first}
-    blocking = f"open transactions hold {_name_partitions(pinned)} back: {_BEHIND_TRANSACTIONS}"
+    blocking = f"a transaction is still open in {_name_partitions(pinned)}, so {_BEHIND_TRANSACTIONS}"
     named = [_describe_open_transaction(observed.source.name, earliest[n], now) for n in pinned if n in earliest]
     return ["; ".join([blocking, *named[:_MOST_NAMED]])]
 
 
 def _describe_open_transaction(topic: str, blocking: OpenTransaction, now: datetime) -> str:
-    where = f"partition {blocking.partition} from offset {blocking.first_offset} on"
+    where = f"partition {blocking.partition} is blocked from offset {blocking.first_offset}"
     if (known := blocking.known) is not None:
         age, most = (timedelta(seconds=ms // 1000) for ms in (milliseconds(now) - known.start_ms, known.timeout_ms))
         return (
-            f"{where} by transactional id {known.transactional_id} (producer {blocking.producer_id}), open for "
-            f"{describe_duration(age)}: its client must end it, "
-            f"or Kafka aborts it {describe_duration(most)} after it began"
+            f"{where} by transactional id {known.transactional_id} (producer {blocking.producer_id}), whose "
+            f"transaction has been open for {describe_duration(age)}. Unless its client ends the transaction, Kafka "
+            f"aborts it {describe_duration(most)} after it started"
         )
     place = f"--topic {topic} --partition {blocking.partition}"
     return (
-        f"{where} by producer {blocking.producer_id}, whose last record there is of {format_day(blocking.last_ms)}, "
-        f"and whose transaction no coordinator knows: if kafka-transactions.sh find-hanging {place} shows it, "
-        f"kafka-transactions.sh abort {place} --start-offset {blocking.first_offset} ends it"
+        f"{where} by producer {blocking.producer_id}, whose last record there is dated {format_day(blocking.last_ms)}, "
+        f"and whose transaction is unknown to every coordinator. If kafka-transactions.sh find-hanging {place} lists "
+        f"the transaction, abort it with kafka-transactions.sh abort {place} --start-offset {blocking.first_offset}"
     )
 
 
@@ -163,19 +166,22 @@ def age_warnings(observed: PlanInput, ranges: Ranges, now: datetime) -> list[str
     retention = int(config.get("retention.ms", -1))
     if 0 <= retention < age and "delete" in config.get("cleanup.policy", "delete"):
         messages.append(
-            f"records are as old as {when}, but topic {observed.target.name} keeps records for "
-            f"{describe_duration(timedelta(milliseconds=retention))}: {_VANISHES}; raise its retention"
+            f"the oldest records are dated {when}, but topic {observed.target.name} keeps records for "
+            f"{describe_duration(timedelta(milliseconds=retention))}, so {_VANISHES}. To keep them, increase the "
+            "topic's retention"
         )
     elif observed.target_keep_ms is not None and observed.target_keep_ms < age:
         messages.append(
-            f"records are as old as {when}, but topic {observed.target.name} keeps consumed records for "
-            f"{describe_duration(timedelta(milliseconds=observed.target_keep_ms))}: Sluice deletes them as soon as the "
-            "groups in its untilConsumedBy have committed them; set a longer retention class"
+            f"the oldest records are dated {when}, but topic {observed.target.name} keeps consumed records for "
+            f"{describe_duration(timedelta(milliseconds=observed.target_keep_ms))}, so Sluice deletes them as soon as "
+            "the groups in its untilConsumedBy have consumed them. To keep them, choose a retention class with a "
+            "longer retention"
         )
     key, limit = timestamp_limit(config, "before")
     if age > limit:
         messages.append(
-            f"records are as old as {when}, but topic {observed.target.name} refuses such timestamps: raise its {key}"
+            f"the oldest records are dated {when}, but topic {observed.target.name} rejects timestamps that old: "
+            f"increase its {key}"
         )
     return messages
 
@@ -192,8 +198,8 @@ def future_warnings(observed: PlanInput, ranges: Ranges) -> list[str]:
     key, _ = timestamp_limit(observed.target_config, "after")
     return [
         (
-            f"{_name_partitions(ahead, 'have')} records with timestamps further in the "
-            f"future than topic {observed.target.name} accepts: raise its {key}"
+            f"{_name_partitions(ahead, 'contain')} records with timestamps further in the future than topic "
+            f"{observed.target.name} accepts: increase the topic's {key}"
         )
     ]
 
@@ -203,8 +209,8 @@ def key_warnings(spec: ReplayJobSpec, observed: PlanInput) -> list[str]:
     if "compact" not in observed.target_config.get("cleanup.policy", "") or selects_only_keyed(spec):
         return []
     return [
-        f"topic {observed.target.name} is compacted and refuses records without a key: the first one ends the replay."
-        ' To leave such records out, set spec.select.key.regex to ".*"'
+        f"topic {observed.target.name} is compacted and rejects records without a key, so the replay fails if it"
+        ' reaches one. To skip such records, set spec.select.key.regex to ".*"'
     ]
 
 
@@ -214,10 +220,14 @@ def config_warnings(observed: PlanInput) -> list[str]:
     messages = []
     if (codec := config.get("compression.type", "producer")) != "producer":
         messages.append(
-            f"topic {name} has compression.type {codec}: records in another codec are recompressed, which takes longer"
+            f"topic {name} has compression.type {codec}, so records that use another codec are recompressed, which "
+            "makes the replay slower"
         )
     if config.get("message.timestamp.type", "CreateTime") != "CreateTime":
-        messages.append(f"topic {name} has message.timestamp.type LogAppendTime: records get the time of the replay")
+        messages.append(
+            f"topic {name} has message.timestamp.type LogAppendTime, so the copies are timestamped with the time of "
+            "the replay instead of their original time"
+        )
     return messages
 
 
@@ -236,7 +246,7 @@ def shortfall_warnings(asked: Mapping[int, AskedBounds], observed: PlanInput, ra
     empty = [number for number in filled if ranges[number][0] == ranges[number][1]]
     messages = []
     if not filled and partitions:
-        messages.append(f"{NOTHING}: topic {observed.source.name} has no records there")
+        messages.append(f"{NOTHING}: topic {observed.source.name} is empty in the selected partitions")
     elif len(empty) == len(filled):
         messages.extend(f"{NOTHING}: {_explain_empty_range(asked[number], partitions[number])}" for number in empty[:1])
     elif unexpected := [str(number) for number in empty if not asked[number].waiting]:
@@ -257,12 +267,16 @@ def is_range_warning(warning: str) -> bool:
 
 def explain_empty_plan(plan: ReplayPlan) -> str | None:
     """The warning that says why a plan has nothing to copy; None if it has something, or has no such warning."""
-    return next((warning for warning in plan.warnings if NOTHING in warning), None) if not plan.offsets else None
+    return next(iter(_list_empty_warnings(plan)), None) if not plan.offsets else None
 
 
 def describe_empty_topics(plan: ReplayPlan) -> str | None:
     """A clause on the source topics that have no record in the range; None unless some have and some haven't."""
-    return quote_first_warning([text for text in plan.warnings if NOTHING in text]) if plan.offsets else None
+    return quote_first_warning(_list_empty_warnings(plan)) if plan.offsets else None
+
+
+def _list_empty_warnings(plan: ReplayPlan) -> list[str]:
+    return [warning for warning in plan.warnings if NOTHING in warning or _OLD_NOTHING in warning]
 
 
 def describe_unread_offsets(plan: ReplayPlan) -> str | None:
@@ -276,27 +290,31 @@ def describe_unread_offsets(plan: ReplayPlan) -> str | None:
     to_time = first.to_time or plan.to_time
     later = f"later than {format_rfc3339(to_utc(to_time))}" if to_time else "later than the range"
     return (
-        f"the range ends at offset {first.unread_from} of {where}{more}, because the records that Sluice sampled from"
-        f" there on are {later}; spec.source.range.readToEnd also checks the others for late arrivals"
+        f"reading stops at offset {first.unread_from} of {where}{more}, because the records that Sluice sampled after "
+        f"that point are all {later}. To check every remaining record for late arrivals, set "
+        "spec.source.range.readToEnd"
     )
 
 
 def _explain_empty_range(asked: AskedBounds, partition: SourcePartition) -> str:
     if asked.from_offset is not None and asked.from_offset >= partition.stable:
         if asked.waiting:
-            return "earlier Redrives have read all dead letters"
-        return f"it starts at offset {asked.from_offset}, and the partition ends at {partition.stable}"
+            return "earlier Redrives have already read all dead letters"
+        return f"it starts at offset {asked.from_offset}, but the partition ends at offset {partition.stable}"
     if asked.from_time is not None and _begins_undated(partition):
-        return f"{UNDATED}, and none is at or after {format_rfc3339(to_utc(asked.from_time))}: set a range by offsets"
+        return (
+            f"{UNDATED}, and no record is dated at or after {format_rfc3339(to_utc(asked.from_time))}. Specify the "
+            "range by offsets instead"
+        )
     if asked.from_time is not None and partition.from_time is None:
         since = format_rfc3339(to_utc(asked.from_time))
         return f"every record is earlier than {since}{_guess_seconds(partition.first_ms)}"
     if asked.to_offset is not None and asked.to_offset <= partition.earliest:
-        return f"it ends at offset {asked.to_offset}, and the first record that is left is at {partition.earliest}"
+        return f"it ends at offset {asked.to_offset}, but the oldest remaining record is at offset {partition.earliest}"
     if asked.to_time is not None:
-        since = f"from {format_rfc3339(to_utc(asked.from_time))} " if asked.from_time is not None else ""
-        caveat = "" if partition.tail is None or partition.tail.certain else ", as far as Sluice looked"
-        return f"no record has a time {since}to {format_rfc3339(to_utc(asked.to_time))}{caveat}"
+        since = f"at or after {format_rfc3339(to_utc(asked.from_time))} and " if asked.from_time is not None else ""
+        caveat = "" if partition.tail is None or partition.tail.certain else ", among the records that Sluice checked"
+        return f"no record has a timestamp {since}before {format_rfc3339(to_utc(asked.to_time))}{caveat}"
     return "it ends where it starts"
 
 
@@ -308,8 +326,8 @@ def _guess_seconds(first_ms: int | None) -> str:
     if first_ms is None or not 0 < first_ms < _JANUARY_1970_MS:
         return ""
     return (
-        f" (the first is dated {format_day(first_ms)}: its producer seems to write timestamps in seconds instead "
-        "of milliseconds)"
+        f" (the first record is dated {format_day(first_ms)}, so its producer seems to write timestamps in seconds "
+        "instead of milliseconds)"
     )
 
 
@@ -317,8 +335,8 @@ def _warn_of_times_as_offsets(asked: AskedBounds, partition: SourcePartition) ->
     for bound, offset in (("from", None if asked.waiting else asked.from_offset), ("to", asked.to_offset)):
         if offset is not None and offset > partition.latest and (time := guess_time(offset)) is not None:
             yield (
-                f"{_NO_OFFSET} {offset} yet (spec.source.range.{bound}.offset): if a time is meant, set"
-                f" {bound}.time to {format_rfc3339(time)}"
+                f"{_NO_OFFSET} {offset} yet (spec.source.range.{bound}.offset). If you meant a time, set {bound}.time "
+                f"to {format_rfc3339(time)}"
             )
 
 
@@ -332,24 +350,26 @@ def _warn_of_far_ends(asked: Mapping[int, AskedBounds], observed: PlanInput, ran
         start, end = ranges[number]
         if tail.next_ms is not None and tail.next_ms - milliseconds(to_time) >= _A_DAY / timedelta(milliseconds=1):
             after = describe_duration(timedelta(milliseconds=tail.next_ms - milliseconds(to_time)))
-            far.append(f"offset {end} of partition {number}, where the next record is {after} later than the range")
+            far.append(
+                f"offset {end} of partition {number}, where the next record is dated {after} after the end of the range"
+            )
         if tail.early is not None and end - start > _MANY:
             offset, time_ms = tail.early
             long.append(f"partition {number} ({end - start:,} offsets; offset {offset} is dated {format_day(time_ms)})")
     messages = []
     if far:
         messages.append(
-            f"{_UNREAD} {far[0]}{_count_others(far)}: set spec.source.range.readToEnd to read on, in case earlier "
-            "records follow"
+            f"{_UNREAD} {far[0]}{_count_others(far)}. If records with earlier timestamps may follow, set "
+            "spec.source.range.readToEnd to read them too"
         )
     if long:
         messages.append(
-            f"{UNORDERED}, so everything after the start is read in {long[0]}{_count_others(long)}; set an end by "
-            "offset to read less"
+            f"{UNORDERED}, so the replay has to read to the end of {long[0]}{_count_others(long)}. To read less, "
+            "specify the end of the range as an offset"
         )
     return messages
 
 
 def _count_others(places: Sequence[str]) -> str:
     count = len(places) - 1
-    return "" if not count else f" (likewise in {count} more partition{'' if count == 1 else 's'})"
+    return "" if not count else f" (and similarly in {format_count(count, 'more partition')})"

@@ -105,12 +105,12 @@ def warn_of_other_targets(spec: ReplayJobSpec) -> list[str]:
         return []
     is_whole_range = spec.source.range in (Range(), Range(from_=Start(at=From.WAITING)))
     may_leave_some = spec.select or spec.exclude_replayed or not is_whole_range
-    unless = ", unless this Redrive leaves some of them out" if may_leave_some else ""
+    unless = ", unless this Redrive skips some of them" if may_leave_some else ""
     return [
         (
-            f"this Redrive sends the dead letters {join_some(elsewhere)}, and not back. Afterwards they no longer count"
-            f" as waiting{unless}. To send them to their origin too, a later Redrive has to start at their offsets"
-            " instead of Waiting"
+            f"this Redrive sends the dead letters {join_some(elsewhere)}, and not back to the topic that they came "
+            f"from. Afterwards they no longer count as waiting{unless}. To send them to their original topic too, a "
+            "later Redrive has to start at their offsets instead of at Waiting"
         )
     ]
 
@@ -124,8 +124,8 @@ def explain_internal_source(spec: ReplayJobSpec) -> str | None:
     if not internal:
         return None
     return (
-        f"{internal[0]} holds internal records of Kafka or Sluice, which a replay doesn't copy: choose another source."
-        " To read Sluice's audit, use kubectl sluice audit"
+        f"{internal[0]} is an internal topic of Kafka or Sluice, which a replay can't copy: choose another source. To "
+        "read Sluice's audit log, use kubectl sluice audit"
     )
 
 
@@ -141,7 +141,10 @@ def explain_refused_routing(
     if spec.mode is Mode.REDRIVE:
         return None
     if has_waiting_start(spec.source.range):
-        return "only dead letters are waiting, so the start Waiting needs mode: Redrive. Set another start for a Copy"
+        return (
+            "a range that starts at Waiting needs mode: Redrive, because Waiting refers to dead letters. For a Copy, "
+            "choose a different start"
+        )
     return replay_target.explain_refused_target(spec.target, wanted, source, target, archived=spec.archive is not None)
 
 
@@ -160,8 +163,8 @@ def routing_warnings(
     ]
     if spec.redrive.on_unroutable is OnUnroutable.FAIL:
         messages.append(
-            "the replay fails at the first dead letter whose headers don't name an allowed origin; records committed "
-            "before it stay in the target (spec.redrive.onUnroutable)"
+            "if a dead letter's headers don't refer to an origin in spec.redrive.topics, the Redrive stops at that "
+            "record and fails. Records that were already sent remain in the target (spec.redrive.onUnroutable)"
         )
     return messages
 

@@ -61,19 +61,21 @@ def _explain_breach(source: TopicRegions, targets: Sequence[TopicRegions], to: C
     allowed = describe_regions(source.regions)
     must = f"records of topic {source.topic} must stay within {allowed} ({source.field} of {source.by}), but"
     if to.another and not to.regions:
-        return f"{must} {to.cluster} has no spec.regions: set them, or copy to a cluster that has them"
+        return (
+            f"{must} {to.cluster} has no spec.regions: set that field, or copy to a cluster that specifies its regions"
+        )
     if to.another and (outside := _outside(to.regions, source)):
         return f"{must} {to.cluster} is in {outside}: copy to a cluster whose spec.regions are within {allowed}"
     for target in targets:
         if not target.regions:
             return (
-                f"{must} topic {target.topic} has no spec.residency, so they could be copied on from there to "
-                f"anywhere: create a Topic for it with a spec.residency within {allowed}, or choose another target"
+                f"{must} topic {target.topic} has no spec.residency, so the records could be copied from there to any "
+                f"region: create a Topic object for it with a spec.residency within {allowed}, or choose another target"
             )
         if outside := _outside(target.regions, source):
             return (
-                f"{must} spec.residency of {target.by} also allows {outside} for topic {target.topic}, so they "
-                f"could be copied on to there: limit it to {allowed}, or choose another target"
+                f"{must} spec.residency of {target.by} also allows {outside} for topic {target.topic}, so the records "
+                f"could be copied there later: limit that spec.residency to {allowed}, or choose another target"
             )
     return None
 

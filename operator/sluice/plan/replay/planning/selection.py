@@ -110,7 +110,7 @@ def warn_of_no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> lis
     if not shows or schemas.validation_hash is not None:
         return []
     why = f"values are shown but not validated, because topic {target} has no schema"
-    return [f"{why}. Without one, only a dry run is possible"]
+    return [f"{why}. Without a schema, spec.validation works only in a dry run"]
 
 
 def warn_of_versions(spec: ReplayJobSpec, target: str, schemas: Schemas) -> Iterator[str]:
@@ -120,15 +120,21 @@ def warn_of_versions(spec: ReplayJobSpec, target: str, schemas: Schemas) -> Iter
             continue
         if VersionFinder(schema).listed or (spec.converts and topic == target and schema is not schemas.read_by):
             continue
-        remedy = "set spec.schema.schemaId of its Topic, or its versions or registry"
+        remedy = "set schemaId, versions or registry in spec.schema of its Topic object"
         if schema.framing != Framing.CONFLUENT:
-            remedy = f"Sluice checks no schema id in headers. If there are any, {LIST_VERSIONS}, and framing: Confluent"
+            remedy = (
+                f"Sluice doesn't check schema ids in headers. If the records have schema ids, {LIST_VERSIONS}, and "
+                "framing: Confluent"
+            )
         yield (
             f"Avro values that were written with another version of the schema of topic {topic} may be misread without"
             f" an error: {remedy}"
         )
     if reads_target_values(spec) and (there := schemas.read_there) is not None and VersionFinder(there).listed:
-        yield f"records in topic {target} aren't recognised if their schema is newer than this plan (spec.skipPresent)"
+        yield (
+            f"spec.skipPresent doesn't recognize records in topic {target} that were written with a schema that is "
+            "newer than this plan"
+        )
 
 
 def explain_missing_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
@@ -154,9 +160,8 @@ def explain_undecodable(spec: ReplayJobSpec, schemas: Schemas) -> str | None:
     value_filter = spec.select.value if spec.select else None
     if value_filter and value_filter.framing is Framing.CONFLUENT and read_by and read_by.framing != Framing.CONFLUENT:
         return (
-            f"spec.select.value.framing is Confluent, but according to the schema of topic {source} its "
-            "values have no framing: correct spec.schema of its Topic, or create another ReplayJob without "
-            "the framing"
+            f"spec.select.value.framing is Confluent, but the schema of topic {source} specifies values without "
+            "framing: correct spec.schema of its Topic, or create another ReplayJob without the framing"
         )
     for topic, schema in _list_decoded_topics(spec, schemas):
         try:
@@ -193,12 +198,13 @@ def explain_large_schemas(planned: Sequence[tuple[ReplayJobSpec, Schemas]]) -> s
     topics = list(dict.fromkeys(topic for topic, _ in topic_schemas))
     if packed or mapped:
         return (
-            f"the schemas of {name_items('topic', topics)} take {size:,} bytes with their compressed versions, and a"
-            f" replay has room for {_MOST_SCHEMAS:,}: copy fewer topics at once, or remove versions that no record has"
+            f"the schemas of {name_items('topic', topics)} take {size:,} bytes including their compressed versions, "
+            f"but the limit for a replay is {_MOST_SCHEMAS:,} bytes: copy fewer topics at a time, or remove versions "
+            "that no record uses"
         )
     return (
-        f"the schemas of topics {join_some(topics)} are too large together for one replay: shorten their "
-        "doc attributes, above all those that aren't ASCII"
+        f"the schemas of topics {join_some(topics)} are together too large for one replay: shorten their doc "
+        "attributes, especially those with non-ASCII characters"
     )
 
 
@@ -221,30 +227,38 @@ def selection_warnings(spec: ReplayJobSpec) -> list[str]:
     """Warnings about side effects of a spec's filters, deduplication, provenance headers and target cluster."""
     messages = []
     if spec.select is not None and spec.select.key is not None:
-        messages.append("records without a key are left out (spec.select.key)")
+        messages.append("records without a key are skipped, because spec.select.key is set")
     if spec.select is not None and spec.select.latest_per_key:
-        messages.append("the range is read twice, and records without a key are left out (spec.select.latestPerKey)")
+        messages.append(
+            "the range is read twice, and records without a key are skipped, because spec.select.latestPerKey is set"
+        )
     if spec.ordering is Ordering.SKIP_SUPERSEDED:
         messages.append(
-            "records without a key are always copied. Records that other producers write to the target during one"
-            " transaction of the replay (about a second) aren't compared with that transaction's records"
-            " (spec.ordering: SkipSuperseded)"
+            "with spec.ordering: SkipSuperseded, records without a key are always copied. If another producer writes "
+            "a key to the target while a transaction of the replay is open (about a second), the replay can miss that "
+            "record and write an older value after it"
         )
     if spec.skip_present is not None and spec.skip_present.field is not None:
-        messages.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")
+        messages.append(
+            f"records without {spec.skip_present.field} are always copied, because spec.skipPresent can't look them "
+            "up in the target"
+        )
     if spec.select is not None and spec.select.value is not None:
         if _WORD_CLASS.search(spec.select.value.cel):
-            messages.append(r"\w and \b know only ASCII: \pL is a letter of any script (spec.select.value.cel)")
+            messages.append(
+                "in spec.select.value.cel, \\w and \\b match only ASCII characters. To match a letter of any script, "
+                "use \\pL"
+            )
         with suppress(ValueError):  # `explain_bad_selection` reports it
             if mistake := compile_cel(spec.select.value.cel).mistake:
-                messages.append(f"spec.select.value.cel fails for each record that gets to {mistake}")
+                messages.append(f"spec.select.value.cel fails for every record for which it evaluates {mistake}")
     if reads_target(spec):
         messages.append("each worker reads its partitions of the target before it copies anything")
     if spec.provenance is Provenance.HEADERS:
         messages.append(
-            f"headers (spec.provenance) make each record up to {_growth(spec)} bytes larger, plus the length of the "
-            "ReplayJob's namespace, name and runId. The replay fails at a record that then exceeds the target's "
-            "max.message.bytes"
+            f"the provenance headers (spec.provenance) make each record up to {_growth(spec)} bytes larger, plus the "
+            "length of the ReplayJob's namespace, name and runId. If a record then exceeds the target's "
+            "max.message.bytes, the replay fails"
         )
     return messages
 

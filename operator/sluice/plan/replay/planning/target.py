@@ -96,8 +96,8 @@ def explain_same_kafka(kafka_id: str | None) -> str | None:
     if kafka_id is None:
         return None
     return (
-        f"spec.clusterRef and spec.target.clusterRef are the same Kafka cluster ({kafka_id}): leave out"
-        " spec.target.clusterRef, or name another cluster"
+        f"spec.clusterRef and spec.target.clusterRef are the same Kafka cluster ({kafka_id}): remove "
+        "spec.target.clusterRef, or specify another cluster"
     )
 
 
@@ -109,20 +109,19 @@ def explain_refused_target(
     shared_out = target.partitioning is not TargetPartitioning.PRESERVE
     if (target.cluster_ref is not None or archived) and shared_out and wanted and wanted[-1] >= count:
         # Kafka accepts no offset commit for a partition that it doesn't have.
-        kind = "of a replay from an archive" if archived else "between clusters"
+        kind = "of a replay from an archive" if archived else "of a replay between clusters"
         return (
-            f"topic {found.name} needs at least {wanted[-1] + 1} partitions (it has {count}), because "
-            f"progress {kind} is stored for each partition of the target, and partition "
-            f"{wanted[-1]} of {source.name} is copied. Add them, or copy first to a topic there with as many "
-            "partitions, and from that topic to this one"
+            f"topic {found.name} needs at least {wanted[-1] + 1} partitions (it has {count}), because partition "
+            f"{wanted[-1]} of {source.name} is copied, and the progress {kind} is stored under the same partition "
+            "number of the target. Add partitions, or first copy to a topic in the target cluster that has enough "
+            "partitions, and then copy from there"
         )
     if target.partitioning is TargetPartitioning.BY_KEY:
         return None
     if missing := [number for number in wanted if number not in where]:
         return (
-            f"spec.target.partitions has no entry for partition {', '.join(map(str, missing[:5]))} of "
-            f"{source.name}, which is copied: add one, or leave the partition out of "
-            "spec.source.range.partitions"
+            f"spec.target.partitions has no entry for partition {', '.join(map(str, missing[:5]))} of {source.name}, "
+            "which is part of the replay: add an entry, or leave the partition out of spec.source.range.partitions"
         )
     beyond = [number for number in wanted if where[number] >= count]
     if not beyond:
@@ -130,14 +129,14 @@ def explain_refused_target(
     last = max(beyond, key=lambda number: (where[number], number))
     if target.partitioning is TargetPartitioning.PRESERVE:
         return (
-            f"topic {found.name} needs at least {last + 1} partitions (it has {count}), because records keep "
-            f"their partition number, and partition {last} of {source.name} is copied. Add them, or set "
+            f"topic {found.name} needs at least {last + 1} partitions (it has {count}), because records keep their "
+            f"partition number, and partition {last} of {source.name} is copied. Add partitions, or set "
             "spec.target.partitioning to ByKey (replay create --by-key)"
         )
     return (
-        f"partition {last} of {source.name} is copied to partition {where[last]} of {found.name}, which "
-        f"doesn't exist: raise its partitions from {count} to at least {where[last] + 1}, or choose "
-        "another partition in spec.target"
+        f"partition {last} of {source.name} would be copied to partition {where[last]} of {found.name}, which doesn't "
+        f"exist: increase the target's partitions from {count} to at least {where[last] + 1}, or choose another "
+        "partition in spec.target"
     )
 
 
@@ -149,22 +148,23 @@ def partitioning_warnings(
         by = (
             "Kafka's default partitioner"
             if partitioner in (None, Partitioner.MURMUR2)
-            else f"its Topic's {partitioner}"
+            else f"the Topic's partitioner {partitioner}"
         )
         return [
             (
-                f"records are distributed by key over the {format_count(len(found.partitions), 'partition')} that topic"
-                f" {found.name} has now, as by {by}. Records of a key stay in order if they come"
-                " from one source partition. Producers with another partitioner write the same key to another"
-                " partition of the target (spec.target.partitioning)"
+                f"records are distributed by key over the {format_count(len(found.partitions), 'partition')} that "
+                f"topic {found.name} currently has, using {by}. Records with the same key stay in order if they come "
+                "from the same source partition. A producer that uses another partitioner may write the same key to a "
+                "different partition (spec.target.partitioning)"
             )
         ]
     where = map_partitions(target, wanted)
     if len(set(where.values())) < len(where):
         return [
             (
-                f"several partitions are copied to one partition of topic {found.name}: the records of each stay "
-                "in order, but are mixed with those of the others (spec.target)"
+                f"several source partitions are copied to one partition of topic {found.name}. The records of each "
+                "source partition stay in order, but are interleaved with the records of the other partitions "
+                "(spec.target)"
             )
         ]
     return []
@@ -180,19 +180,19 @@ def explain_reordering(
         if config.get("message.timestamp.type", "CreateTime") == "CreateTime":
             return None
         return (
-            f"topic {target} has message.timestamp.type LogAppendTime, so its records look newer than the "
-            "copied ones, and SkipSuperseded can't compare them: set spec.ordering to AcceptReordering, or "
-            "the topic's message.timestamp.type to CreateTime"
+            f"topic {target} has message.timestamp.type LogAppendTime, so its records look newer than the copied ones, "
+            "and SkipSuperseded can't compare them: set spec.ordering to AcceptReordering, or set the topic's "
+            "message.timestamp.type to CreateTime"
         )
-    remedy = "; if the topic's consumers can handle reordered values, set spec.ordering to AcceptReordering"
+    remedy = ". If the topic's consumers can handle reordered values, set spec.ordering to AcceptReordering"
     if spec.mode is not Mode.REDRIVE:
-        remedy += ", or to SkipSuperseded, which leaves those old values out"
+        remedy += ", or to SkipSuperseded to skip those old values"
     if "compact" in config.get("cleanup.policy", ""):
         return f"topic {target} is compacted, so old values would come after newer ones and replace them{remedy}"
     if writers:
         return (
-            f"topic {target} is being written to, so old values would come after newer ones: {'; '.join(writers[:5])}"
-            f" (a producer counts as active for {LIVE_WITHIN.seconds // 60} minutes after it last wrote). Stop the"
-            f" writers{remedy}"
+            f"topic {target} is being written to, so old values would come after newer ones: {'; '.join(writers[:5])} "
+            f"(a producer counts as active for {LIVE_WITHIN.seconds // 60} minutes after it last wrote). Stop the "
+            f"producers first{remedy}"
         )
     return None

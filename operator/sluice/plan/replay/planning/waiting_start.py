@@ -75,8 +75,9 @@ class WaitingStart:
         messages = []
         if self._left_unroutable is not None:
             messages.append(
-                f"some {LEFT_UNROUTABLE}: ReplayJob {self._left_unroutable[1]} left them as unroutable. To send them,"
-                " create a Redrive with only their origins in spec.redrive.topics"
+                f"some {LEFT_UNROUTABLE}: ReplayJob {self._left_unroutable[1]} skipped them because it couldn't route "
+                "them to a target. To send them, create a Redrive that lists only their original topics in "
+                "spec.redrive.topics"
             )
         if self._takers and all(max(self.reached[n], self._firsts[n]) >= end for n, end in ends.items()):
             takers = [text for _, text in self._takers]

@@ -69,7 +69,7 @@ def describe_pauses(pace: Pace | None, pauses: Iterable[WorkerPause | None]) -> 
         return None
     first = min(fit, key=lambda pause: (list(PauseReason).index(pause.why), -pause.number))
     if first.why is PauseReason.THROTTLED or group is None:
-        return f"the target's brokers throttle the replay, by {first.number:,} ms"
+        return f"the target's brokers are throttling the replay by {first.number:,} ms"
     if first.why is PauseReason.UNREAD:
         return f"the lag of group {group.group} can't be read, so the replay waits: {first.detail}"
     behind = (
@@ -79,6 +79,6 @@ def describe_pauses(pace: Pace | None, pauses: Iterable[WorkerPause | None]) -> 
     if first.why is PauseReason.LAG:
         return behind
     return (
-        f"{behind}. The group has committed no position there yet: start its consumers, or correct its name in"
-        " spec.pace.holdWhile.consumerGroup.group"
+        f"{behind}. The group hasn't committed any offsets in these topics yet: start its consumers, or correct its "
+        "name in spec.pace.holdWhile.consumerGroup.group"
     )

@@ -25,7 +25,7 @@ from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DeletedRecords, TimeStart, list_deleted_records
 from sluice.plan.start_warnings import warn_of_deleted_start, warn_of_group_starts
-from sluice.plan.text import describe_partitions, format_count
+from sluice.plan.text import describe_partitions, format_count, name_items
 from sluice.plan.times import format_rfc3339, guess_time, to_utc
 
 MAX_COMMIT_BYTES: Final = 900_000
@@ -223,19 +223,24 @@ def explain_refused_rewind(rewind: Rewind, observed: RewindInput) -> str | None:
     if group.startswith(RESERVED_GROUPS):
         return f"group ids like {group} are reserved for Sluice: choose another group"
     if observed.group.protocol_type == SHARE:
-        return f"{group} is a share group, which has no positions that could be moved: name a consumer group"
+        return f"{group} is a share group, which has no committed offsets to move: specify a consumer group"
     snapshot = observed.snapshot
     if snapshot is not None:
         if snapshot.group != group:
-            return f"snapshot {snapshot.name} is of group {snapshot.group}, not of {group}: choose another one"
+            return (
+                f"snapshot {snapshot.name} belongs to group {snapshot.group}, not to {group}: choose another snapshot"
+            )
         if not snapshot.positions:
-            return f"group {group} had no position when snapshot {snapshot.name} was taken: choose another one"
+            return (
+                f"group {group} had no committed offsets when snapshot {snapshot.name} was taken: choose another "
+                "snapshot"
+            )
     elif rewind.to.snapshot is not None:
         return refuse_unknown_snapshot(rewind.to.snapshot).why
     elif not observed.positions:
         return (
-            f"group {group} has no committed position, so there is nothing to move: correct "
-            "spec.rewind.group, or set its first position with spec.startPosition of a ConsumerGroup"
+            f"group {group} has no committed offsets, so there is nothing to move: correct spec.rewind.group, or set "
+            "where the group starts with spec.startPosition of a ConsumerGroup"
         )
     places = rewind_partitions(rewind, observed.positions, snapshot, topics)
     for named in rewind.topics:
@@ -249,19 +254,22 @@ def explain_refused_rewind(rewind: Rewind, observed: RewindInput) -> str | None:
             )
         if all(place.topic != named.topic for place in places):
             whose = f"snapshot {snapshot.name}" if snapshot else f"group {group}"
-            return f"{whose} has no position in topic {named.topic}: correct spec.rewind.topics"
+            return f"{whose} has no committed offsets in topic {named.topic}: correct spec.rewind.topics"
     if not places and any(
         partition_exists(place, topics) for place in (snapshot.positions if snapshot else observed.positions)
     ):
-        return f"group {group} has positions only in internal topics of Kafka Streams: name them in spec.rewind.topics"
+        return (
+            f"group {group} has committed offsets only in internal topics of Kafka Streams: to move those offsets, "
+            "list the topics in spec.rewind.topics"
+        )
     if not places:
-        return f"every topic in which group {group} has a position was deleted: there is nothing to move"
+        return f"every topic in which group {group} has committed offsets was deleted, so there is nothing to move"
     if snapshot is not None and (why := _explain_outdated_snapshot(rewind, snapshot, observed, places)) is not None:
         return why
     if sum(_ENTRY_BYTES + len(group) + len(place.topic) for place in places) > MAX_COMMIT_BYTES:
         return (
-            f"{format_count(len(places), 'position', 'are')} more than Kafka can move at once: split them among "
-            "several ReplayJobs with spec.rewind.topics"
+            f"Kafka can't commit the offsets of {format_count(len(places), 'partition')} in one request: split the "
+            "partitions among several ReplayJobs with spec.rewind.topics"
         )
     return None
 
@@ -273,9 +281,9 @@ def _explain_outdated_snapshot(
     ids = _ids(observed.topics, places)
     if again := [name for name, id_ in ids.items() if snapshot.topic_ids.get(name, id_) != id_]:
         return (
-            f"topic {again[0]} was deleted and created again after snapshot {snapshot.name} was taken, or restored "
-            "from an archive, so the snapshot's offsets belong to other records now: rewind to a time, or list the "
-            "other topics in spec.rewind.topics"
+            f"topic {again[0]} was deleted and created again, or restored from an archive, after snapshot "
+            f"{snapshot.name} was taken, so the snapshot's offsets now refer to different records: rewind to a time, "
+            "or list only the other topics in spec.rewind.topics"
         )
     by_default = rewind.on_expired is None and requires_all_records(snapshot_reference(rewind) or "")
     if not by_default and rewind.on_expired is not OnExpired.FAIL:
@@ -337,19 +345,23 @@ def plan_undo(done: RewindPlan, observed: RewindInput, now: datetime) -> RewindP
     messages = []
     if gone:
         messages.append(
-            f"{describe_partitions(gone)} were deleted, or created again, since then: their positions aren't moved"
+            f"the offsets in {describe_partitions(gone)} aren't moved, because the topic was deleted or created again "
+            "after the Rewind"
         )
     if none:
         messages.append(
-            f"the group had no position in {describe_partitions(none)} before the Rewind: "
-            "it keeps its present position there"
+            f"the group had no committed offset in {describe_partitions(none)} before the Rewind, so it keeps its "
+            "current offset there"
         )
     if cut:
-        messages.append(f"the former offsets in {describe_partitions(cut)} no longer exist: the nearest ones are used")
+        messages.append(
+            f"the previous offsets in {describe_partitions(cut)} no longer exist, so the nearest existing offsets are "
+            "used"
+        )
     if again:
         messages.append(
-            "the group has consumed more records since then: "
-            f"{format_count(sum(again), 'offset')} will be consumed again"
+            f"the group has consumed more records since the Rewind, so {format_count(sum(again), 'offset')} will be "
+            "consumed again"
         )
     ids = _ids(observed.topics, (move.place for move in moves))
     return replace(
@@ -376,8 +388,8 @@ def explain_moving_group(plan: RewindPlan, positions: Positions, now: datetime) 
     if not moved or now - plan.planned_at > JUST_MADE:
         return None
     return (
-        f"positions of group {plan.group} keep changing in {describe_partitions(moved)}: clients commit offsets for "
-        "it without staying members"
+        f"the committed offsets of group {plan.group} keep changing in {describe_partitions(moved)}, because clients "
+        "that aren't members keep committing offsets for the group"
     )
 
 
@@ -439,8 +451,9 @@ def _warn_of_untouched(rewind: Rewind, observed: RewindInput) -> Iterable[str]:
         total = sum(counts.values())
         missed = f", so it may never read up to {format_count(total, 'record')} there" if total else ""
         yield (
-            f"the group has no position in {describe_partitions(places)}, and gets none{missed}: its ConsumerGroup's"
-            " spec.startPosition, or else its clients' auto.offset.reset, decides where it starts"
+            f"the group has no committed offset in {describe_partitions(places)}, and the Rewind doesn't set "
+            f"one{missed}. Where the group starts there depends on spec.startPosition of its ConsumerGroup, or "
+            "otherwise on its clients' auto.offset.reset"
         )
 
 
@@ -454,43 +467,57 @@ def _count_from_goal(rewind: Rewind, bounds: PartitionBounds) -> int:
 
 def _warn_of_ends(rewind: Rewind, notes: _Notes) -> Iterable[str]:
     to = rewind.to
-    goal = "that" if to.offset is None else f"offset {to.offset}"
+    goal = "the requested offset" if to.offset is None else f"offset {to.offset}"
     if places := notes.ends.get(_End.STARTS_LATER):
-        yield f"{describe_partitions(places)} {_verb(places, 'start')} after {goal}: the first record is used"
+        yield (
+            f"{describe_partitions(places)} {_verb(places, 'start')} after {goal}, so the group is moved to the first "
+            "record there"
+        )
     if places := notes.ends.get(_End.ENDS_BEFORE):
         time = None if to.offset is None else guess_time(to.offset)
-        meant = "" if time is None else f" (if a time is meant, set spec.rewind.to.time to {format_rfc3339(time)})"
-        yield f"{describe_partitions(places)} {_verb(places, 'end')} before {goal}: the end is used{meant}"
+        meant = "" if time is None else f" (if you meant a time, set spec.rewind.to.time to {format_rfc3339(time)})"
+        yield (
+            f"{describe_partitions(places)} {_verb(places, 'end')} before {goal}, so the group is moved to the end "
+            f"there{meant}"
+        )
     if (places := notes.ends.get(_End.TOO_LATE)) and to.time is not None:
         time_ = to.time.isoformat()
-        yield f"{describe_partitions(places)} {_verb(places, 'have')} no record at or after {time_}: the end is used"
+        yield (
+            f"{describe_partitions(places)} {_verb(places, 'have')} no record at or after {time_}, so the group is "
+            "moved to the end there"
+        )
     if notes.stay:
         yield (
-            f"{describe_partitions(notes.stay)} {_verb(notes.stay, 'stay')}: the group is already before the goal there"
+            f"the group keeps its offset in {describe_partitions(notes.stay)}, because it hasn't reached the "
+            "requested position there and spec.rewind.onlyBack is set"
         )
 
 
 def _warnings(rewind: Rewind, observed: RewindInput, places: Collection[TopicPartition]) -> Iterable[str]:
     blocked = [place for place in places if observed.bounds[place].stable < observed.bounds[place].latest]
     if blocked and observed.snapshot is None:
-        yield f"open transactions hold {describe_partitions(blocked)} back: the last stable offset counts as their end"
+        yield (
+            f"a transaction is still open in {describe_partitions(blocked)}, so the last stable offset is used as the "
+            "end there"
+        )
     has = observed.snapshot.positions if observed.snapshot is not None else observed.positions
     gone = sorted(place for place in {*observed.positions, *has} if not partition_exists(place, observed.topics))
     if gone and not rewind.topics:
-        yield f"{describe_partitions(gone)} no longer exist: their positions aren't moved"
+        yield f"{describe_partitions(gone)} no longer {_verb(gone, 'exist')}, so the group's offsets there aren't moved"
     if newer := _keep_meant(
         rewind, (p for p in observed.positions if p not in has and partition_exists(p, observed.topics))
     ):
-        yield f"the snapshot has no position for {describe_partitions(newer)}: they aren't moved"
+        yield f"the snapshot has no offset for {describe_partitions(newer)}, so the group's offsets there aren't moved"
     if not observed.group.protocol_type:
         yield (
-            "the group has never had members, so Sluice can't see whether its consumers run (assign, as in Flink)."
-            " If they do, their next commit overwrites the new positions: stop them, and repeat the Rewind"
+            "the group has never had members, so Sluice can't detect whether its consumers are running (they may use "
+            "assign(), as Flink does). If they are running, their next commit overwrites the new offsets. In that "
+            "case, stop the consumers and repeat the Rewind"
         )
     if observed.group.protocol_type == STREAMS or any(_is_of_streams(rewind.group, place.topic) for place in has):
         yield (
-            "the group is a Kafka Streams application: its state stores and internal topics aren't reset. "
-            "Use Kafka's own reset tool for them"
+            "the group belongs to a Kafka Streams application, and a Rewind doesn't reset its state stores and "
+            "internal topics. To reset those, use Kafka's application reset tool"
         )
 
 
@@ -501,7 +528,7 @@ def _warn_of_skips(notes: _Notes, *, back: bool) -> Iterable[str]:
     topics = sorted(notes.skipped.items(), key=lambda item: -item[1])
     each = ", ".join(f"{number:,} in {topic}" for topic, number in topics[:_NAMED])
     more = f" and {format_count(len(topics) - _NAMED, 'other topic')}" if len(topics) > _NAMED else ""
-    remedy = "; set spec.rewind.onlyBack to leave such positions where they are" if back else ""
+    remedy = "; to avoid moving any offset forward, set spec.rewind.onlyBack" if back else ""
     total = sum(notes.skipped.values())
     yield f"the group skips up to {format_count(total, 'record')} that it hasn't read: {each}{more}{remedy}"
 
@@ -528,7 +555,7 @@ def describe_busy_group(group: GroupDescription, members: Sequence[GroupMember])
     if group.empty:
         return None
     if not members:
-        return f"group {group.group_id} has members (it is {group.state})"
+        return f"group {group.group_id} has members (its state is {group.state})"
     named = "; ".join(f"{m.member_id} (client {m.client_id} at {m.host.lstrip('/')})" for m in members[:5])
     more = f" and {len(members) - 5} more" if len(members) > 5 else ""
     return f"group {group.group_id} has {format_count(len(members), 'member')}: {named}{more}"
@@ -556,15 +583,16 @@ def rewind_status(plan: RewindPlan, *, snapshot: bool) -> RewindStatus:
 def summarize_rewind(plan: RewindPlan, *, done: bool) -> str:
     """Summary of a plan in a sentence; in the past tense if it is ``done``."""
     if not plan.moved:
-        return f"every position of group {plan.group} {'was' if done else 'is'} where it should be: nothing is moved"
-    back = f"{format_count(plan.backward, 'offset')} back" if plan.backward else ""
-    ahead = f"{format_count(plan.forward, 'offset')} ahead" if plan.forward else ""
-    topics = {move.place.topic for move in plan.moved}
-    verb = ("was" if done else "is") if len(plan.moved) == 1 else ("were" if done else "are")
-    return (
-        f"{format_count(len(plan.moved), 'position')} of group {plan.group} in {format_count(len(topics), 'topic')} "
-        f"{verb} moved, {' and '.join(filter(None, (back, ahead))) or 'to where the group had none'}"
-    )
+        return f"group {plan.group} {'was' if done else 'is'} already at the requested offsets"
+    back = f"back by {format_count(plan.backward, 'offset')}" if plan.backward else ""
+    forward = f"forward by {format_count(plan.forward, 'offset')}" if plan.forward else ""
+    distance = " and ".join(filter(None, (back, forward)))
+    topics = sorted({move.place.topic for move in plan.moved})
+    where = f"in {format_count(len(plan.moved), 'partition')} of {name_items('topic', topics)}"
+    verb = "was" if done else "will be"
+    if not distance:
+        return f"group {plan.group} {verb} given committed offsets {where}, where it had none"
+    return f"group {plan.group} {verb} moved {distance}{' in total' if len(plan.moved) > 1 else ''} {where}"
 
 
 def describe_rewind(plan: RewindPlan, *, done: bool) -> str:

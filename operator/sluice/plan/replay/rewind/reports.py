@@ -12,15 +12,15 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, Wanted
 from sluice.plan.replay.reports import ReplayReport, ReplayStanding, report_end, report_planned, report_refused
 from sluice.plan.replay.rewind.new_positions import RewindPlan, describe_rewind, rewind_status, summarize_rewind
-from sluice.plan.text import join_some
+from sluice.plan.start_warnings import DELETED, UNDATED
 from sluice.plan.times import format_time
 
 BUSY_SECONDS: Final = 2.0
 """Poll interval for a Rewind whose group has members."""
 UNDOABLE: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
 _NOT_AGAIN: Final = (
-    "To run it again, delete this ReplayJob and apply it with another spec.runId. With the same spec, it doesn't begin"
-    " again"
+    "Applying the same spec again won't restart the Rewind. To run it again, delete this ReplayJob and apply it with "
+    "another spec.runId"
 )
 
 
@@ -37,7 +37,7 @@ def report_busy_group(job: ReplayJob, members: str, until: datetime, now: dateti
     return ReplayReport(
         ReplayStanding.TO_BE_UNDONE if undoes else ReplayStanding.IN_PROGRESS,
         Reason.GROUP_ACTIVE,
-        f"{members}; it waits until {format_time(until)} for the group to be empty",
+        f"{members}; the Rewind waits until {format_time(until)} for all members to leave the group",
         None if undoes else ReplayPhase.PENDING,
         fields={"start_time": rewind_start_time(job, now)},
         event=None if is_known else "Normal",
@@ -58,14 +58,15 @@ def report_rewound(job: ReplayJob, plan: RewindPlan, uid: str, at: str) -> Repla
     """Report that the group's offsets were moved at ``at``, by this or an earlier ReplayJob with ``uid``."""
     done = describe_rewind(plan, done=True)
     undo = f"kubectl sluice replay undo {job.name} -n {job.namespace}"
-    topics = join_some(sorted({move.place.topic for move in plan.moved}))
-    message = f"{done}; the moved positions are in {topics}; {undo} puts them back" if plan.moved else done
+    misses_records = plan.skipped or any(DELETED in warning or UNDATED in warning for warning in plan.warnings)
+    message = f"the Rewind {'completed with warnings' if misses_records else 'succeeded'}: {done}"
+    message += f". To undo the Rewind, run {undo}" if plan.moved else ""
     reason, phase = Reason.COMPLETED, ReplayPhase.COMPLETED
     if uid != job.uid:
         reason, phase = Reason.ALREADY_COMPLETED, ReplayPhase.ALREADY_COMPLETED
         message = (
-            f"a Rewind of this name and spec was completed at {at} ({done}), so nothing was moved again. To"
-            " run it again, delete this ReplayJob and apply it with another spec.runId"
+            f"a Rewind with this name and spec already completed at {at} ({done}), so nothing was moved again. To run "
+            "it again, delete this ReplayJob and apply it with another spec.runId"
         )
     report = report_end(phase, reason, message, rewind=rewind_status(plan, snapshot=bool(plan.moved)))
     return replace(report, positions_moved=len(plan.moved))
@@ -73,7 +74,7 @@ def report_rewound(job: ReplayJob, plan: RewindPlan, uid: str, at: str) -> Repla
 
 def report_undone(plan: RewindPlan, at: str) -> ReplayReport:
     """Report that a Rewind was undone: the group's offsets are back where they were."""
-    message = f"it was undone at {at}: {describe_rewind(plan, done=True)}. {_NOT_AGAIN}"
+    message = f"the Rewind was undone at {at}: {describe_rewind(plan, done=True)}. {_NOT_AGAIN}"
     return replace(report_end(ReplayPhase.UNDONE, Reason.UNDONE, message), positions_moved=0)
 
 
@@ -82,8 +83,8 @@ def report_rewind_refused(job: ReplayJob, why: str) -> ReplayReport:
     if job.status.phase not in UNDOABLE:
         return report_refused(why)
     message = (
-        f"it is completed, and wasn't undone: {why}. When that is corrected, run kubectl sluice replay undo"
-        f" {job.name} -n {job.namespace} again"
+        f"the Rewind completed, but couldn't be undone: {why}. After you have fixed that, run kubectl sluice replay "
+        f"undo {job.name} -n {job.namespace} again"
     )
     control = job.status.control.model_copy(update={"wanted": Wanted.RUN}) if job.status.control else None
     report = ReplayReport(ReplayStanding.COMPLETE, Reason.COMPLETED, message, fields={"control": control})
@@ -92,6 +93,6 @@ def report_rewind_refused(job: ReplayJob, why: str) -> ReplayReport:
 
 def report_rewind_cancelled(job: ReplayJob, uid: str, at: str) -> ReplayReport:
     """Report that somebody cancelled the Rewind of the object with this ``uid``."""
-    what = "it" if uid == job.uid else "a Rewind of this name and spec"
-    message = f"{what} was cancelled at {at}, before anything was moved. {_NOT_AGAIN}"
+    what = "the Rewind" if uid == job.uid else "a Rewind with this name and spec"
+    message = f"{what} was cancelled at {at}, before any offset was moved. {_NOT_AGAIN}"
     return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message)

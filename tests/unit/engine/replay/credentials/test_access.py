@@ -79,7 +79,7 @@ async def test_where_everybody_may_do_what_no_acl_forbids_others_are_not_locked_
         world.now += timedelta(seconds=10)
         await world.job.reconcile()
         assert {acl.name for acl in world.traces.acls - others} == resources
-    assert not [text for text in told if "Sluice has created them again" in text]
+    assert not [text for text in told if "Sluice has restored it" in text]
 
 
 async def test_acls_of_an_earlier_release_that_lock_others_out_are_removed(world: World) -> None:
@@ -167,8 +167,8 @@ async def test_another_namespace_never_sees_the_clusters_own_credentials(world: 
     world.job.apply()
     error = await world.job.expect_error()
     assert isinstance(error, CredentialsWithheldError)
-    assert f"connects there with {mechanism}" in error.message
-    assert "Create the ReplayJob in namespace kafka, or a MessagingCluster in ns whose" in error.message
+    assert f"connects to that cluster with {mechanism}" in error.message
+    assert "Create the ReplayJob in namespace kafka, or refer to a MessagingCluster in ns whose" in error.message
     assert (shown(world), world.traces.did, world.job.finalizers) == ([], [], [])
 
 
@@ -188,7 +188,7 @@ async def test_who_may_not_make_passwords_says_so_before_anything_is_planned(wor
     world.job.apply()
     error = await world.job.expect_error()
     assert isinstance(error, CredentialsWithheldError)
-    assert "(it lacks the right Alter on that cluster)" in error.message
+    assert "(Sluice doesn't have the Alter permission on that cluster)" in error.message
     assert (shown(world), world.traces.did, world.job.finalizers) == ([], [], [])
     world.kafka.remove_acl(denied)
     await world.job.reconcile(2)
@@ -206,7 +206,10 @@ async def test_a_dry_run_has_no_workers_to_let_in_and_says_what_they_would_lack(
     lacking, unestimated = world.job.status["plan"]["warnings"]
     assert "Create the ReplayJob in namespace kafka" in lacking
     assert shown(world) == []
-    assert "it would reveal the contents of records, and its workers would get no credentials" in unestimated
+    assert (
+        "it would reveal information about the contents of records, and this replay's workers wouldn't get credentials"
+        in unestimated
+    )
     assert "estimate" not in world.job.status
 
 
@@ -307,7 +310,7 @@ async def test_at_the_end_all_who_were_let_in_are_taken_away(world: World, end: 
     assert (world.traces.scram, world.traces.acls, world.job.secret()) == ({}, set(), None)
 
 
-@pytest.mark.parametrize("lost", ["password", "rights", "Secret"])
+@pytest.mark.parametrize("lost", ["password", "ACLs", "Secret"])
 async def test_what_somebody_deletes_comes_back_and_is_told(
     world: World, lost: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -316,14 +319,14 @@ async def test_what_somebody_deletes_comes_back_and_is_told(
     monkeypatch.setattr(world.context.events, "publish", lambda job, type_, reason, text, **_: told.append(text))
     if lost == "password":
         del world.kafka.credentials[first["username"]]
-    elif lost == "rights":
+    elif lost == "ACLs":
         world.kafka.acls.clear()
     else:
         for key in world.job.list_keys("Secret"):
             world.delete(key)
     world.now += timedelta(seconds=10)
     await world.job.reconcile()
-    assert [text for text in told if lost in text and "Sluice has created them again" in text]
+    assert [text for text in told if lost in text and "Sluice has restored it" in text]
     now = files(world)
     assert (now == first) is (lost != "Secret")
     assert now["username"] in world.traces.scram

@@ -47,8 +47,8 @@ async def test_rights_go_first_then_what_is_open_is_aborted_and_then_it_is_told(
     reason, message = condition(world, "Failed")
     assert reason == "Revoked"
     assert message.startswith(
-        "its credentials were revoked at 2026-11-24T00:00:00Z by bob: its key leaked; it has processed 180"
-        " of 300 offsets"
+        "the replay's credentials were revoked at 2026-11-24T00:00:00Z by bob: its key leaked; it has processed 180 "
+        "of 300 offsets"
     )
     assert world.traces.facts == ["Planned", "Started", "Revoke", "Cancelled"]
     fact = world.traces.audit[-2]
@@ -76,8 +76,8 @@ async def test_of_credentials_that_are_not_its_own_it_is_said_that_they_are_left
     _, message = condition(world, "Failed")
     assert "by an unknown user: its key leaked" in message
     assert message.endswith(
-        "The revocation stopped its workers, but their access remains: the external cluster requires no credentials:"
-        " anybody may read and write"
+        "The revocation stopped the workers, but their credentials still work: the external cluster requires no "
+        "credentials: anybody may read and write"
     )
 
 

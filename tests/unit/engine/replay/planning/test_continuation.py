@@ -72,7 +72,7 @@ async def test_it_goes_on_where_the_other_stopped_and_that_one_is_over(
     plan = world.job.status["plan"]
     assert plan["offsets"] == 130
     assert plan["warnings"][0] == (
-        "170 of 300 offsets were copied with an earlier spec of this ReplayJob: this run copies the rest"
+        "170 of 300 offsets were copied with an earlier spec of this ReplayJob, so this run copies only the rest"
     )
     assert not [text for text in plan["warnings"] if "again" in text], "each record comes once"
     world.traces.did.clear()
@@ -95,7 +95,7 @@ async def test_applied_again_the_one_that_stopped_says_who_has_gone_on(world: Wo
     world.job.apply(uid="2", **FAILS)
     await world.job.reconcile(2)
     assert (world.job.phase, world.job.workers()) == ("Cancelled", [])
-    assert "this ReplayJob continued it with another spec at" in message(world)
+    assert "this ReplayJob continued it with a different spec at" in message(world)
     world.job.apply(uid="3", **SKIPS)
     await world.job.reconcile()
     assert world.job.phase == "Running", "it goes on with its own plan"
@@ -130,7 +130,7 @@ async def test_what_the_first_of_three_left_out_is_told_by_the_third(world: Worl
     world.job.apply(uid="2")
     await world.job.reconcile()
     assert world.job.status["plan"]["warnings"][0].endswith(
-        "records that the earlier spec left out aren't copied now (6 invalid)"
+        "records that the earlier spec skipped aren't copied by this run (6 invalid)"
     )
 
 
@@ -195,8 +195,8 @@ async def test_another_expression_waits_for_people_to_choose_and_both_ways_work(
     await world.job.reconcile()
     assert world.job.phase == "Refused"
     assert (
-        "apply the earlier spec again, which continues where it stopped; or begin the range at those offsets"
-        in message(world)
+        "apply the earlier spec again to continue where it stopped, or start the range at the offsets where the "
+        "earlier spec stopped" in message(world)
     )
     await delete(world)
     world.job.apply(uid="2", select=before)
@@ -338,8 +338,9 @@ async def test_a_spec_that_a_narrower_one_has_replaced_names_what_is_missing(wor
     await world.job.reconcile()
     assert world.job.phase == "Cancelled"
     assert (
-        "records of 60 offsets may be missing: partition 0 from 80 to 100, partition 1 from 80 to 100, partition 2 from"
-        " 80 to 100. To copy them, delete this ReplayJob and apply it with only those partitions and offsets"
+        "the records at 60 offsets may be missing from the target: partition 0 from 80 to 100, partition 1 from 80 to "
+        "100, partition 2 from 80 to 100. To copy them, delete this ReplayJob and apply it with only those partitions "
+        "and offsets"
     ) in message(world)
 
 
@@ -356,7 +357,7 @@ async def test_offsets_that_another_selection_has_filtered_may_still_be_missing(
     await leave_failed_replay(world, 100, 100, 100, **rest, **within(**{"from": {"offset": 50}}))
     world.job.apply(uid="2", **FAILS, **rest)
     await world.job.reconcile()
-    assert "records of 150 offsets may be missing: partition 0 from 0 to 50" in message(world)
+    assert "the records at 150 offsets may be missing from the target: partition 0 from 0 to 50" in message(world)
 
 
 async def test_a_spec_with_another_selection_is_not_named_as_the_way_to_complete_a_range(world: World) -> None:
@@ -365,7 +366,7 @@ async def test_a_spec_with_another_selection_is_not_named_as_the_way_to_complete
     await leave_failed_replay(world, 0, 0, 0, **rest, select={"keys": ["a"]})
     world.job.apply(uid="2", **FAILS, **rest)
     await world.job.reconcile()
-    assert "records of 300 offsets may be missing: partition 0 from 0 to 100" in message(world)
+    assert "the records at 300 offsets may be missing from the target: partition 0 from 0 to 100" in message(world)
 
 
 async def test_a_replay_does_not_go_on_behind_later_records_that_another_spec_has_copied_since(world: World) -> None:
@@ -375,7 +376,7 @@ async def test_a_replay_does_not_go_on_behind_later_records_that_another_spec_ha
     world.job.apply(uid="1", **FAILS, **first_half)
     await world.job.reconcile()
     assert (world.job.phase, world.job.workers()) == ("Refused", [])
-    assert "has copied later records of partition 0, so" in message(world)
+    assert "already copied later records of partition 0, so" in message(world)
     await delete(world)
     world.job.apply(uid="2", **FAILS, **first_half, ordering="AcceptReordering")
     await world.job.reconcile()

@@ -82,8 +82,8 @@ async def test_a_producer_that_once_wrote_a_time_in_the_future_is_not_live_for_e
     seen = await find_writers(orders)
     assert seen.live == ()
     assert seen.warning is not None
-    assert "producer 7 may still write to orders-0" in seen.warning
-    assert "it wrote nothing within 10 seconds" in seen.warning
+    assert "producer 7 may still be writing to orders-0" in seen.warning
+    assert "It wrote nothing during the 10 seconds" in seen.warning
 
 
 async def test_where_records_have_the_present_time_it_tells_who_wrote_and_when(orders: World) -> None:
@@ -111,7 +111,7 @@ async def test_an_idle_topic_is_looked_at_for_a_second(orders: World) -> None:
 @pytest.mark.parametrize("behind", [timedelta(minutes=6), timedelta(hours=3), YEARS])
 async def test_a_producer_that_may_be_behind_is_watched_for_ten_seconds_and_named(orders: World, behind) -> None:
     write(orders, 7, NOW - behind)
-    assert "producer 7 may still write to orders-0" in (await find_writers(orders)).warning
+    assert "producer 7 may still be writing to orders-0" in (await find_writers(orders)).warning
     assert orders.pauses.count == 10
 
 
@@ -138,7 +138,7 @@ async def test_a_replay_is_no_live_writer_to_the_next_one_and_whoever_else_write
 
     write(orders, 7, NOW - timedelta(hours=3))
     orders.pauses.meanwhile = [both]
-    said = "the end of partition 1 moved between 12:00:00 and 12:00:01 UTC"
+    said = "records were appended to partition 1 between 12:00:00 and 12:00:01 UTC"
     assert await found(orders) == (said if another else "")
 
 

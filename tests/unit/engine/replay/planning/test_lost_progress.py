@@ -32,7 +32,7 @@ async def test_what_nobody_knows_any_more_is_not_begun_again(world: World, lost:
     world.job.apply(uid="1", **SKIPS)
     await world.job.reconcile()
     assert world.job.phase == "Refused"
-    assert "its progress is no longer known" in message(world)
+    assert "Sluice can't determine how far that run got" in message(world)
 
 
 async def test_a_position_that_was_set_back_before_the_range_is_not_gone_on_from(world: World) -> None:
@@ -42,7 +42,7 @@ async def test_a_position_that_was_set_back_before_the_range_is_not_gone_on_from
     world.job.apply(uid="1", source=source, **SKIPS)
     await world.job.reconcile()
     assert world.job.phase == "Refused"
-    assert "its progress is no longer known" in message(world)
+    assert "Sluice can't determine how far that run got" in message(world)
 
 
 async def test_what_was_copied_to_a_topic_that_is_gone_is_not_taken_for_done(world: World) -> None:

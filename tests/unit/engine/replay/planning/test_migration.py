@@ -261,7 +261,7 @@ async def test_a_lost_ledger_entry_gets_its_versions_back_although_both_subjects
 
 async def test_versions_that_dont_fit_into_the_ledger_are_refused(listed, monkeypatch):
     monkeypatch.setattr(selection, "_MOST_SCHEMAS", 200)
-    assert "with their compressed versions" in await plan(listed, select={"value": {"cel": "value.id == 1"}})
+    assert "including their compressed versions" in await plan(listed, select={"value": {"cel": "value.id == 1"}})
 
 
 async def test_a_selection_warns_of_a_version_that_has_no_current_shape(listed):

@@ -42,14 +42,14 @@ async def test_marks_of_a_source_that_was_created_again_leave_nothing_out(world,
     world.job.apply(uid="2", runId="2", **SKIPS)
     await world.job.reconcile()
     assert world.job.phase == phase
-    assert ("would take new records for the former ones" in message(world)) == (phase == "Refused")
+    assert ("would mistake new records for the old records" in message(world)) == (phase == "Refused")
 
 
 @pytest.mark.parametrize(
     ("schema", "remedies"),
     [
-        ({**AVRO, "framing": "Confluent"}, ["set spec.schema.schemaId"]),
-        (AVRO, ["Sluice checks no schema id in headers"]),
+        ({**AVRO, "framing": "Confluent"}, ["set schemaId, versions or registry"]),
+        (AVRO, ["Sluice doesn't check schema ids in headers"]),
         ({**AVRO, "framing": "Confluent", "schemaId": 7}, []),
     ],
 )
@@ -79,7 +79,7 @@ async def test_a_registrys_answer_is_no_schema(world):
 @pytest.mark.parametrize(
     ("spec", "warning"),
     [
-        ({"select": {"value": {"cel": r"value.name.matches(r'^\w+$')"}}}, "know only ASCII"),
+        ({"select": {"value": {"cel": r"value.name.matches(r'^\w+$')"}}}, "match only ASCII"),
         ({"select": {"value": {"cel": "value.a == 1 || lower(key) == 'a'"}}}, "there is no function lower"),
     ],
 )

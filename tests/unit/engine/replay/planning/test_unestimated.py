@@ -44,7 +44,7 @@ async def test_that_judging_records_took_too_long(
     judged_by(monkeypatch, tmp_path, "import signal; signal.pause()")
     monkeypatch.setattr(estimate, "_SECONDS", 0.1)
     assert (
-        "the trial run on some of the records took more than 0.1 s. The operator may be short of CPU"
+        "the trial run on a sample of the records took more than 0.1 s. Either the operator is short of CPU"
         in await warning(world)
     )
     assert [one.levelname for one in caplog.records if one.name == estimate.__name__] == ["WARNING"]
@@ -55,19 +55,19 @@ async def test_that_judging_records_failed_and_nothing_of_what_is_in_them(
 ) -> None:
     judged_by(monkeypatch, tmp_path, "raise SystemExit('can\\'t judge alice')")
     found = await warning(world)
-    assert "the trial run on some of the records failed. The operator's log says why" in found
+    assert "the trial run on a sample of the records failed. See the operator's log" in found
     assert "alice" not in found
 
 
 async def test_that_no_process_can_be_started(world: World, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(sys, "executable", str(tmp_path / "missing"))
-    assert "the trial run on some of the records failed" in await warning(world)
+    assert "the trial run on a sample of the records failed" in await warning(world)
 
 
 async def test_that_the_source_refuses_to_be_read(world: World) -> None:
     world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
     found = await warning(world)
-    assert "records of the source can't be read: " in found
+    assert "the source's records can't be read: " in found
     assert "TOPIC_AUTHORIZATION_FAILED" in found
 
 

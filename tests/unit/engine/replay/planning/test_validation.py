@@ -63,7 +63,8 @@ async def test_to_look_at_values_takes_no_schema(world: World) -> None:
     await world.job.reconcile()
     assert (world.job.phase, world.job.status["estimate"]["samples"][0]["value"]) == ("Planned", "who knows")
     assert (
-        "topic target has no schema. Without one, only a dry run is possible" in world.job.status["plan"]["warnings"][0]
+        "topic target has no schema. Without a schema, spec.validation works only in a dry run"
+        in world.job.status["plan"]["warnings"][0]
     )
     world.job.apply(uid="2", dryRun=True, validation={"onInvalid": "Skip"})
     await world.job.reconcile()
@@ -159,7 +160,7 @@ def test_what_avro_values_cant_be_read_by_is_told() -> None:
 
     assert refusal(READ_BY) is None
     assert refusal(READ_BY, framing="Confluent") is None
-    assert "have no framing" in (refusal(Schema("Avro", '"long"'), framing="Confluent") or "")
+    assert "values without framing" in (refusal(Schema("Avro", '"long"'), framing="Confluent") or "")
     assert "the schema is invalid: it isn't JSON" in (refusal(replace(READ_BY, definition="{")) or "")
     known = spec(skipPresent={"by": "Field", "field": "value.id"})
     wrong = Schemas(read_by=READ_BY, read_there=replace(READ_BY, definition="{"))
@@ -170,7 +171,7 @@ def test_what_avro_values_cant_be_read_by_is_told() -> None:
     long = json.dumps({"type": "int", "doc": "ж" * 99_000}, ensure_ascii=False)
     assert refusal(replace(READ_BY, definition=long)) is None
     both = refusal(replace(READ_BY, definition=long), replace(SCHEMA, definition=long))
-    assert "too large together for one replay" in (both or "")
+    assert "together too large for one replay" in (both or "")
 
 
 async def test_invalid_records_are_counted_and_shown_some_of_each_partition(world: World) -> None:
@@ -185,7 +186,7 @@ async def test_invalid_records_are_counted_and_shown_some_of_each_partition(worl
     progress = world.job.status["progress"]
     assert (world.job.phase, progress["invalid"]) == ("Completed", 24)
     assert [shown["partition"] for shown in progress["invalidRecords"]] == [0, 0, 0, 0, 1, 1, 1, 2, 2, 2]
-    assert "24 were invalid" in world.job.status["conditions"][0]["message"]
+    assert "24 records were invalid" in world.job.status["conditions"][0]["message"]
     entry = world.traces.ledger[LedgerState.COMPLETED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
     assert world.traces.ledger[LedgerState.STARTED].schemas == (Schemas(SCHEMA),)

@@ -74,15 +74,15 @@ def team(world):
 
 async def test_each_week_sends_only_the_new_dead_letters(team):
     assert await team.start("week-1") == (0, 12)
-    assert "records are as old as" in team.warnings
+    assert "the oldest records are dated" in team.warnings
     await team.send(12)
     team.grow_to(15)
     assert await team.start("week-2") == (12, 15)
-    assert not any(text in team.warnings for text in ("again", "none in the range", "records are as old as"))
+    assert not any(text in team.warnings for text in ("again", "none in the range", "the oldest records are dated"))
     await team.send(15)
     assert await team.start("week-3") == (15, 15)
     assert team.world.job.phase == "Completed"
-    assert "earlier Redrives have read all dead letters" in message(team.world)
+    assert "earlier Redrives have already read all dead letters" in message(team.world)
     assert all(f"ReplayJob ns/week-{n}, which sent 1 record to target" in message(team.world) for n in (1, 2))
 
 
@@ -90,7 +90,10 @@ async def test_a_trial_to_another_topic_says_that_it_uses_the_dead_letters_up(te
     await team.start("back", origins=("target",), dryRun=True)
     assert "count as waiting" not in team.warnings
     await team.start("trial", dryRun=True)
-    assert "of orders to target, and not back. Afterwards they no longer count as waiting. " in team.warnings
+    assert (
+        "of orders to target, and not back to the topic that they came from. Afterwards they no longer count as "
+        "waiting. " in team.warnings
+    )
 
 
 async def test_earliest_sends_all_again_and_says_how_not_to(team):
@@ -127,7 +130,7 @@ async def test_unroutable_dead_letters_wait_only_for_a_redrive_with_more_origins
     await team.send(12, unroutable=2)
     team.grow_to(15)
     assert await team.start("same", dryRun=True) == (12, 15)
-    assert "ReplayJob ns/week-1 left them as unroutable" in team.warnings
+    assert "ReplayJob ns/week-1 skipped them because it couldn't route them" in team.warnings
     assert await team.start("wider", origins=("orders", "payments"), dryRun=True) == (0, 15)
     assert "this replay copies them again" in team.warnings
 
@@ -164,7 +167,7 @@ async def test_a_redrive_goes_on_behind_one_that_stopped_which_then_is_refused(t
     team.create("stopped")
     await team.world.job.reconcile(2)
     assert team.world.job.phase == "Refused"
-    assert "another one has taken some of its dead letters" in message(team.world)
+    assert "another Redrive has picked up some of these dead letters" in message(team.world)
     assert not team.world.job.workers()
 
 
@@ -194,4 +197,4 @@ async def test_of_two_redrives_that_are_created_together_one_waits_for_the_other
 async def test_a_copy_has_nothing_that_waits(team):
     team.world.job.apply(source={"topic": "source", "range": WAITING})
     await team.world.job.reconcile()
-    assert "the start Waiting needs mode: Redrive" in message(team.world)
+    assert "a range that starts at Waiting needs mode: Redrive" in message(team.world)

@@ -19,7 +19,10 @@ async def test_undone_it_is_where_it_was_and_stays_so(world: World) -> None:
     world.job.annotate(undo="a")
     await world.job.reconcile_until("Undone")
     assert world.rewind.list_offsets() == [100, 100, 100]
-    assert "it was undone at 2026-11-24T00:00:00Z: 3 positions of group billing" in world.job.message("Complete")
+    assert (
+        "the Rewind was undone at 2026-11-24T00:00:00Z: group billing was moved forward by 150 offsets"
+        in world.job.message("Complete")
+    )
     world.rewind.did.clear()
     world.job.annotate(undo="b")
     assert await world.job.reconcile(2) == Outcome()
@@ -55,7 +58,7 @@ async def test_members_stand_against_undoing_until_it_is_asked_for_again(world: 
     world.job.annotate(undo="a")
     await world.job.reconcile(2)
     assert (world.job.phase, world.rewind.list_offsets()) == ("Completed", [40, 40, 40])
-    assert "wasn't undone: group billing has 1 member: billing-1-abc" in world.job.message()
+    assert "couldn't be undone: group billing has 1 member: billing-1-abc" in world.job.message()
     world.rewind.leave()
     assert await world.job.reconcile(2) == Outcome(requeue_after=15)
     assert world.rewind.list_offsets() == [40, 40, 40]
@@ -72,7 +75,7 @@ async def test_without_its_entry_in_the_ledger_it_is_neither_undone_nor_done_aga
     world.job.annotate(undo="a")
     await world.job.reconcile(3)
     assert (world.job.phase, world.rewind.moves, world.rewind.list_offsets()) == ("Completed", 1, [70, 40, 40])
-    assert "wasn't undone: its entry is missing from ledger topic sluice-replay-ledger" in world.job.message()
+    assert "couldn't be undone: its entry is missing from ledger topic sluice-replay-ledger" in world.job.message()
 
 
 async def test_undoing_waits_as_long_as_the_rewind_would_have(world: World) -> None:
@@ -85,7 +88,7 @@ async def test_undoing_waits_as_long_as_the_rewind_would_have(world: World) -> N
     world.now += timedelta(seconds=59)
     world.restart()
     await world.job.reconcile()
-    assert "it waits until" in world.job.message()
+    assert "the Rewind waits until" in world.job.message()
     world.rewind.leave()
     await world.job.reconcile_until("Undone")
     assert world.rewind.list_offsets() == [100, 100, 100]
@@ -120,7 +123,7 @@ async def test_cancelled_before_it_acts_it_never_does(world: World, planned: boo
         await world.job.reconcile()
     world.job.annotate(cancel="a")
     await world.job.reconcile_until("Cancelled")
-    assert "cancelled at 2026-11-24T00:00:00Z, before anything was moved" in world.job.message("Failed")
+    assert "cancelled at 2026-11-24T00:00:00Z, before any offset was moved" in world.job.message("Failed")
     world.rewind.apply(uid="2")
     await world.job.reconcile_until("Cancelled")
     assert (world.rewind.list_offsets(), world.rewind.moves) == ([100, 100, 100], 0)

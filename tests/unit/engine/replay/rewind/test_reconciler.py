@@ -50,7 +50,7 @@ async def test_planned_then_kept_then_moved_then_entered(world: World) -> None:
     assert status["positions"][0] == {"topic": "orders", "partition": 0, "from": 100, "to": 40}
     snapshot = json.loads(world.traces.texts[f"snapshot:ns/{status['snapshot']}"])
     assert snapshot["positions"] == {"orders": {"0": 100, "1": 100, "2": 100}}
-    assert "kubectl sluice replay undo job -n ns puts them back" in world.job.message("Complete")
+    assert "To undo the Rewind, run kubectl sluice replay undo job -n ns" in world.job.message("Complete")
     assert world.job.finalizers == []
 
 
@@ -71,7 +71,7 @@ async def test_a_dry_run_shows_the_plan_and_what_stands_against_it(world: World)
     world.rewind.apply(dryRun=True)
     await world.job.reconcile(3)
     assert (world.job.phase, world.rewind.did, world.rewind.list_offsets()) == ("Planned", [], [100, 100, 100])
-    assert "it is a dry run, so nothing moves" in world.job.message()
+    assert "this is a dry run, so nothing is changed" in world.job.message()
     assert world.job.status["rewind"]["moved"] == 3
     assert any("billing-1-abc (client billing-1 at 10.0.0.7)" in w for w in world.job.status["rewind"]["warnings"])
 
@@ -95,14 +95,17 @@ async def test_what_is_skipped_unread_is_said_before_and_after(world: World) -> 
     await world.job.reconcile_until("Completed")
     assert world.rewind.list_offsets() == [40, 40, 40]
     assert skipped in world.job.message("Complete")
-    assert world.job.message("Complete").endswith("kubectl sluice replay undo job -n ns puts them back")
+    assert world.job.message("Complete").endswith("To undo the Rewind, run kubectl sluice replay undo job -n ns")
     assert world.job.status["rewind"]["skipped"] == 20
 
 
 async def test_an_offset_beyond_the_end_is_said_when_it_is_done(world: World) -> None:
     world.rewind.apply({"offset": 1706745600000})
     await world.job.reconcile_until("Completed")
-    assert "end before offset 1706745600000: the end is used (if a time is meant," in world.job.message("Complete")
+    assert (
+        "end before offset 1706745600000, so the group is moved to the end there (if you meant a time,"
+        in world.job.message("Complete")
+    )
 
 
 async def test_who_approves_reads_what_is_skipped(world: World) -> None:
@@ -129,7 +132,7 @@ async def test_a_plan_of_an_earlier_release_is_carried_out(world: World) -> None
 async def test_nothing_to_move_is_completed_without_a_commit(world: World) -> None:
     await world.rewind.complete(to={"at": "Latest"})
     assert world.rewind.did == ["planned", "completed"]
-    assert "every position of group billing was where it should be" in world.job.message()
+    assert "group billing was already at the requested offsets" in world.job.message()
 
 
 async def test_without_a_snapshot_nothing_moves(world: World) -> None:
@@ -161,7 +164,9 @@ async def test_it_waits_for_a_group_to_be_empty_and_goes_on_with_where_it_is_the
     world.rewind.apply({"shift": -10}, wait=60)
     assert await world.job.reconcile() == Outcome(requeue_after=2.0)
     assert world.job.phase == "Pending"
-    assert "it waits until 2026-11-24T00:01:00Z for the group to be empty" in world.job.message("Reconciling")
+    assert "the Rewind waits until 2026-11-24T00:01:00Z for all members to leave the group" in world.job.message(
+        "Reconciling"
+    )
     world.now += timedelta(seconds=50)
     world.restart()
     await world.job.reconcile()
@@ -209,7 +214,7 @@ async def test_the_time_that_people_take_to_approve_uses_up_none_of_its_patience
     world.now += timedelta(hours=1)
     world.rewind.join()
     assert await world.job.reconcile() == Outcome(requeue_after=2.0)
-    assert "it waits until 2026-11-24T01:01:00Z for the group to be empty" in world.job.message()
+    assert "the Rewind waits until 2026-11-24T01:01:00Z for all members to leave the group" in world.job.message()
     world.rewind.leave()
     await world.job.reconcile_until("AwaitingApproval")
     world.rewind.join()
@@ -225,7 +230,7 @@ async def test_the_deadline_bounds_the_waiting_too(world: World) -> None:
     world.now += timedelta(seconds=30)
     await world.job.reconcile()
     assert world.job.phase == "Failed"
-    assert "activeDeadlineSeconds (30 s), and no position was moved" in world.job.message("Failed")
+    assert "activeDeadlineSeconds (30 s), and no offsets were moved" in world.job.message("Failed")
 
 
 async def test_a_member_that_joins_at_the_last_moment_is_seen_by_kafka(world: World) -> None:
@@ -273,7 +278,7 @@ async def test_a_group_that_moves_without_members_is_not_fought_with(world: Worl
     world.rewind.commit(99)
     await world.job.reconcile()
     assert world.job.phase == "Refused"
-    assert "clients commit offsets for it without staying members" in world.job.message("Failed")
+    assert "clients that aren't members keep committing offsets" in world.job.message("Failed")
 
 
 # -- once --------------------------------------------------------------------------------------------------------------

@@ -51,8 +51,8 @@ def continued(range_: Mapping[str, Any], then: SourcePartition, now: SourceParti
 @pytest.mark.parametrize(
     ("range_", "then", "why"),
     [
-        ({}, replace(WHOLE, stable=500), "behind transactions that were open"),
-        ({"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), "reaches beyond the end"),
+        ({}, replace(WHOLE, stable=500), "after a transaction that was still open"),
+        ({"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), "extends past the newest records"),
     ],
 )
 def test_what_the_first_plan_left_out_is_told_though_it_would_be_there_now(

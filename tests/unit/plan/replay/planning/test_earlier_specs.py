@@ -195,7 +195,7 @@ def test_a_larger_range_goes_on_behind_the_finished_one() -> None:
     assert ranges(found) == [(60, 100), (30, 100)]
     assert found.plan is not None
     assert found.plan.warnings == [
-        "90 of 200 offsets were copied with an earlier spec of this ReplayJob: this run copies the rest"
+        "90 of 200 offsets were copied with an earlier spec of this ReplayJob, so this run copies only the rest"
     ]
 
 
@@ -205,9 +205,9 @@ def test_a_range_whose_end_by_time_was_moved_gets_no_time_to_begin_at(copied: li
     day = spec(source={"topic": "source", "range": {"to": {"offset": 1}}})
     found = applied(spec(), plan((0, 200), since=0, until=48), earlier(day, plan((0, 110), since=0, until=24), *copied))
     assert refusal(found).endswith(
-        "can't copy exactly what is left of it. To copy the whole range again, delete this ReplayJob and apply it with"
-        " another spec.runId. Let that range end no earlier than the earlier spec's, so that the newest values"
-        " come last"
+        "can't determine exactly which records remain to be copied. To copy the whole range again, delete this "
+        "ReplayJob and apply it with another spec.runId. Make sure that the new range ends no earlier than the "
+        "previous range, so that the newest values are written last"
     )
 
 
@@ -241,7 +241,7 @@ def test_each_partition_is_compared_with_its_own_past_alone(monkeypatch) -> None
     part = spec(source={"topic": "source", "range": {"to": {"offset": 60}}})
     before, whole = earlier(part, plan(*[(0, 60)] * 500)), plan(*[(0, 100)] * 500)
     assert ranges(applied(spec(), whole, before)) == [(60, 100)] * 500
-    assert "had started with another spec" in refusal(
+    assert "started earlier with a different spec" in refusal(
         applied(spec(select=AMOUNT), whole, replace(before, finished=False))
     )
     assert warnings(spec(), whole, [before])
@@ -259,7 +259,9 @@ def test_read_to_end_after_a_finished_replay_reads_only_what_was_not_read() -> N
 def test_the_latest_of_each_key_are_not_put_together_from_two_ranges() -> None:
     latest = spec(select={"latestPerKey": True})
     part = spec(select={"latestPerKey": True}, source={"topic": "source", "range": {"to": {"offset": 60}}})
-    assert "can't copy exactly what is left" in refusal(applied(latest, plan((0, 100)), earlier(part, plan((0, 60)))))
+    assert "can't determine exactly which records remain" in refusal(
+        applied(latest, plan((0, 100)), earlier(part, plan((0, 60))))
+    )
 
 
 # -- people have to choose ---------------------------------------------------------------------------------------------
@@ -268,10 +270,10 @@ def test_the_latest_of_each_key_are_not_put_together_from_two_ranges() -> None:
 def test_another_selection_after_a_part_was_copied_is_refused_with_all_ways_on() -> None:
     before = earlier(spec(), plan((0, 100), (0, 100), (5, 9)), 60, 100, 5)
     assert refusal(applied(spec(select=AMOUNT), plan((0, 100), (50, 100)), before)) == (
-        "this ReplayJob had started with another spec, and copied 160 of 204 offsets: partition 0 up to "
-        "60, partition 1 up to 100. This spec would copy 110 of them again, so nothing was copied. "
-        "Delete this ReplayJob, and apply the earlier spec again, which continues where it stopped; or begin the "
-        "range at those offsets; or set another spec.runId, which copies the whole range"
+        "this ReplayJob started earlier with a different spec, and copied 160 of 204 offsets: partition 0 up to 60, "
+        "partition 1 up to 100. The new spec would copy 110 of those offsets again, so nothing was copied. Delete "
+        "this ReplayJob, and then apply the earlier spec again to continue where it stopped, or start the range at "
+        "the offsets where the earlier spec stopped, or set another spec.runId to copy the whole range"
     )
     begins_there = plan((60, 100), (100, 100))
     assert ranges(applied(spec(select=AMOUNT), begins_there, before)) == [(60, 100), (100, 100)]
@@ -279,9 +281,9 @@ def test_another_selection_after_a_part_was_copied_is_refused_with_all_ways_on()
 
 def test_another_selection_after_all_was_copied_needs_another_run() -> None:
     assert refusal(applied(spec(select=AMOUNT), plan((90, 200)), earlier(spec(), plan((0, 100))))) == (
-        "this ReplayJob copied 100 offsets with another spec by 2026-11-24T12:00:00Z. This spec would copy 10 of them"
-        " again, so nothing was copied. To copy the whole range again, delete this ReplayJob and apply it with another"
-        " spec.runId"
+        "this ReplayJob already copied 100 offsets with a different spec by 2026-11-24T12:00:00Z. The new spec would "
+        "copy 10 of those offsets again, so nothing was copied. To copy the whole range again, delete this ReplayJob "
+        "and apply it with another spec.runId"
     )
 
 
@@ -301,12 +303,12 @@ def test_what_was_completed_under_an_earlier_release_is_told_and_not_refused() -
     before = replace(earlier(spec(), plan((0, 100))), likeness=None)
     assert ranges(applied(spec(select=AMOUNT), plan((0, 100)), before)) == [(0, 100)]
     stopped = replace(earlier(spec(), plan((0, 100)), 60), likeness=None)
-    assert "had started with another spec" in refusal(applied(spec(select=AMOUNT), plan((0, 100)), stopped))
+    assert "started earlier with a different spec" in refusal(applied(spec(select=AMOUNT), plan((0, 100)), stopped))
 
 
 def test_what_was_left_out_before_is_told_if_it_stays_left_out() -> None:
     before = earlier(spec(validation={"onInvalid": "Skip"}), plan((0, 100)), 60, counts=Counts(invalid=5))
-    told = "records that the earlier spec left out aren't copied now (5 invalid)"
+    told = "records that the earlier spec skipped aren't copied by this run (5 invalid)"
     found = applied(spec(), plan((0, 100)), before)
     assert found.plan is not None
     assert told in found.plan.warnings[0]

@@ -221,7 +221,7 @@ def test_a_range_that_reaches_further_back_than_retention_says_so(first: int, wa
     kept = [replace(KEPT, earliest=first, from_time=first), KEPT]
     plan = plan_replay(spec({"from": {"ago": "720h"}}), [observed(*kept)], NOW).plan
     assert plan is not None
-    said = "the range begins at 2026-10-25T12:00:00Z, but the beginning of partition 0 is deleted"
+    said = "the range starts at 2026-10-25T12:00:00Z, but the beginning of partition 0 is deleted"
     assert plan.warnings == ([said] if warned else [])
 
 
@@ -229,7 +229,7 @@ def test_a_range_that_ends_in_the_future_ends_now() -> None:
     later = NOW + timedelta(hours=1)
     plan = plan_replay(spec({"to": {"time": later.isoformat()}}), [observed(KEPT)], NOW).plan
     assert plan is not None
-    assert "is in the future: the range ends where its partitions end now" in plan.warnings[0]
+    assert "is in the future, so the range ends where the partitions currently end" in plan.warnings[0]
 
 
 def held_back(*by: OpenTransaction) -> str:
@@ -243,11 +243,11 @@ def held_back(*by: OpenTransaction) -> str:
 @pytest.mark.parametrize(
     ("range_", "partition", "told"),
     [
-        ({}, {"latest": 950}, "behind transactions that were open when"),
-        ({"to": {"offset": 950}}, {}, "beyond the end that its partitions had"),
-        ({"to": {"time": "2062-12-01T00:00:00Z"}}, {}, "beyond the end that its partitions had"),
-        ({"from": {"offset": 3}}, {"earliest": 5}, "the beginning of the range was already deleted"),
-        ({"from": {"time": "2013-01-01T00:00:00Z"}}, {"earliest": 5, "from_time": 5}, "was already deleted"),
+        ({}, {"latest": 950}, "after a transaction that was still open when"),
+        ({"to": {"offset": 950}}, {}, "past the newest records that existed"),
+        ({"to": {"time": "2062-12-01T00:00:00Z"}}, {}, "past the newest records that existed"),
+        ({"from": {"offset": 3}}, {"earliest": 5}, "Kafka had already deleted the beginning of the range"),
+        ({"from": {"time": "2013-01-01T00:00:00Z"}}, {"earliest": 5, "from_time": 5}, "had already deleted"),
     ],
 )
 def test_a_replay_of_less_than_was_asked_for_says_so_in_the_end(
@@ -267,7 +267,7 @@ def test_open_transactions_behind_the_range_are_none_of_its_business(end: int) -
 
 def test_of_several_open_transactions_the_earliest_is_the_one_that_holds_back() -> None:
     said = held_back(*(OpenTransaction(0, producer, first, OLD) for producer, first in ((1, 940), (2, 900), (3, 930))))
-    assert "partition 0 from offset 900 on by producer 2," in said
+    assert "partition 0 is blocked from offset 900 by producer 2," in said
     assert "producer 1" not in said
 
 
@@ -275,9 +275,9 @@ def test_a_transaction_that_is_under_way_is_named_with_its_age_and_its_end() -> 
     begun = int((NOW - timedelta(minutes=4)).timestamp() * 1000)
     known = TransactionDescription("payments-7", 77, begun, 900_000, frozenset({TopicPartition("source", 0)}))
     assert held_back(OpenTransaction(0, 77, 900, OLD, known)) == (
-        "open transactions hold partition 0 back: records after the last stable offset are not replayed; "
-        "partition 0 from offset 900 on by transactional id payments-7 (producer 77), open for 4 "
-        "minutes: its client must end it, or Kafka aborts it 15 minutes after it began"
+        "a transaction is still open in partition 0, so records after the last stable offset are not replayed; "
+        "partition 0 is blocked from offset 900 by transactional id payments-7 (producer 77), whose transaction has "
+        "been open for 4 minutes. Unless its client ends the transaction, Kafka aborts it 15 minutes after it started"
     )
 
 
@@ -285,8 +285,8 @@ def test_a_transaction_that_is_under_way_is_named_with_its_age_and_its_end() -> 
 def test_a_transaction_that_hangs_is_named_with_the_command_that_ends_it(last: int, told: str) -> None:
     said = held_back(OpenTransaction(0, 77, 900, last))
     assert told in said
-    assert "kafka-transactions.sh find-hanging --topic source --partition 0 shows it" in said
-    assert said.endswith("kafka-transactions.sh abort --topic source --partition 0 --start-offset 900 ends it")
+    assert "kafka-transactions.sh find-hanging --topic source --partition 0 lists the transaction" in said
+    assert said.endswith("kafka-transactions.sh abort --topic source --partition 0 --start-offset 900")
 
 
 def test_records_whose_time_is_beyond_any_calendar_keep_no_plan_from_being_made() -> None:
@@ -323,7 +323,7 @@ def test_a_target_that_soon_deletes_the_records_is_told_of_in_the_end_and_with_t
     three_hours_old = int((NOW - timedelta(hours=3)).timestamp() * 1000)
     plan = plan_replay(spec(), [observed(replace(KEPT, oldest_ms=three_hours_old), retention_ms="3600000")], NOW).plan
     assert plan is not None
-    assert "as old as 2026-11-24T09:00:00Z, but topic target keeps records for 1 hour" in (
+    assert "records are dated 2026-11-24T09:00:00Z, but topic target keeps records for 1 hour" in (
         describe_short_retention(plan) or ""
     )
 

@@ -74,7 +74,7 @@ def test_what_is_refused_or_to_be_known_of_one_topic_is_so_of_the_replay() -> No
     behind = several(range_={"from": {"offset": 5}})
     plan = plan_replay(behind, [fine, seen("payments", replace(KEPT, earliest=0))], NOW).plan
     assert plan is not None
-    assert [warning.partition(",")[0] for warning in plan.warnings] == ["orders: the range begins at offset 5"]
+    assert [warning.partition(",")[0] for warning in plan.warnings] == ["orders: the range starts at offset 5"]
 
 
 def test_by_a_later_schema_of_one_topic_it_is_another_plan_and_by_the_same_ones_it_stays() -> None:

@@ -126,9 +126,9 @@ def test_from_where_a_group_was() -> None:
             {"from": {"snapshot": "before"}},
             Snapshot("before", "g", "then", {"source": "other"}, BEFORE.positions),
             1,
-            "created again after snapshot before",
+            "created again, or restored from an archive, after snapshot before",
         ),
-        ({"from": {"snapshot": "before"}}, BEFORE, 2, "group g had no position in partition 1 of source"),
+        ({"from": {"snapshot": "before"}}, BEFORE, 2, "group g had no committed offset in partition 1 of source"),
         ({"overrides": [{"partition": 7, "from": {"offset": 1}}]}, None, 1, "partition 7 isn't replayed"),
     ],
 )

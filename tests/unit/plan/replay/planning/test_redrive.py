@@ -102,7 +102,7 @@ def test_values_are_held_to_the_schema_of_each_target_and_all_of_them_are_frozen
     assert plans[0].schema_hash != plans[1].schema_hash
     assert plans[0].hash != plans[1].hash
     long = Schema("JSONSchema", json.dumps({"description": "ж" * 99_000}, ensure_ascii=False))
-    assert "too large together for one replay" in (planned(again=long, orders=long).refusal or "")
+    assert "together too large for one replay" in (planned(again=long, orders=long).refusal or "")
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_what_a_redrive_cannot_be_is_said(values: dict[str, Any]) -> None:
 
 
 def test_dead_letters_never_go_to_the_topic_that_they_are_in() -> None:
-    with pytest.raises(ValidationError, match="dead letters can't go to the topic that they are in"):
+    with pytest.raises(ValidationError, match="dead letters can't be sent to the topic that they are read from"):
         redrive([{"origin": "source"}])
     redrive([{"origin": "source", "target": "elsewhere"}])
 
@@ -130,4 +130,4 @@ def test_dead_letters_never_go_to_the_topic_that_they_are_in() -> None:
 def test_a_topic_of_kafkas_or_sluices_own_is_no_source_where_admission_was_not_asked() -> None:
     for source in ("__consumer_offsets", "sluice-replay-audit"):
         planned = plan_replay(spec(source={"topic": source}), [observed(KEPT)], NOW)
-        assert f"{source} holds internal records" in str(planned.refusal)
+        assert f"{source} is an internal topic" in str(planned.refusal)

@@ -44,11 +44,11 @@ def test_a_cluster_elsewhere_is_refused_and_so_is_one_that_does_not_say_where_it
         "records of topic orders must stay within eu (spec.residency of Topic shop/orders), but "
         "MessagingCluster kafka/eu is in us: copy to a cluster whose spec.regions are within eu"
     )
-    assert "has no spec.regions: set them" in why(COPY, replace(EU, regions=()))
+    assert "has no spec.regions: set that field" in why(COPY, replace(EU, regions=()))
 
 
 def test_a_topic_that_is_not_held_to_them_is_refused_since_records_could_go_on_from_there() -> None:
-    assert "topic copy has no spec.residency, so they could be copied on from there to anywhere" in why(
+    assert "topic copy has no spec.residency, so the records could be copied from there to any region" in why(
         TopicRegions("copy")
     )
     wider = why(TopicRegions("copy", ("eu", "us"), "Topic shop/copy"))

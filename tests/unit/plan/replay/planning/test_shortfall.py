@@ -35,15 +35,19 @@ def warnings(range_: Mapping[str, Any], *partitions: SourcePartition) -> list[st
             replace(FULL, first_ms=1_700_000_000),
             "its producer seems to write timestamps in seconds",
         ),
-        ({"from": {"offset": 5000}}, FULL, "it starts at offset 5000, and the partition ends at 1000"),
-        ({"to": {"offset": 5}}, replace(FULL, earliest=10), "it ends at offset 5, and the first record that is left"),
-        (DAY, replace(FULL, from_time=10, tail=RangeTail(10, certain=True)), "no record has a time from 2026-12-22"),
+        ({"from": {"offset": 5000}}, FULL, "it starts at offset 5000, but the partition ends at offset 1000"),
+        ({"to": {"offset": 5}}, replace(FULL, earliest=10), "it ends at offset 5, but the oldest remaining record"),
+        (
+            DAY,
+            replace(FULL, from_time=10, tail=RangeTail(10, certain=True)),
+            "no record has a timestamp at or after 2026-12-22",
+        ),
         (
             DAY,
             replace(FULL, from_time=10, tail=RangeTail(10, next_ms=END)),
-            "2026-12-23T00:00:00Z, as far as Sluice looked",
+            "2026-12-23T00:00:00Z, among the records that Sluice checked",
         ),
-        ({}, replace(FULL, earliest=1000), "topic source has no records there"),
+        ({}, replace(FULL, earliest=1000), "topic source is empty in the selected partitions"),
     ],
 )
 def test_an_empty_range_says_why(range_: Mapping[str, Any], partition: SourcePartition, reason: str) -> None:
@@ -61,8 +65,8 @@ def test_an_empty_range_says_why(range_: Mapping[str, Any], partition: SourcePar
     ],
 )
 def test_a_time_written_as_an_offset_is_told_with_the_way_to_write_it(offset: int, time: str) -> None:
-    assert f"if a time is meant, set from.time to {time}" in " ".join(warnings({"from": {"offset": offset}}, FULL))
-    assert f"if a time is meant, set to.time to {time}" in " ".join(warnings({"to": {"offset": offset}}, FULL))
+    assert f"If you meant a time, set from.time to {time}" in " ".join(warnings({"from": {"offset": offset}}, FULL))
+    assert f"If you meant a time, set to.time to {time}" in " ".join(warnings({"to": {"offset": offset}}, FULL))
     there = replace(FULL, stable=offset + 1, latest=offset + 1)
     assert "time is meant" not in " ".join(warnings({"from": {"offset": offset}}, there))
 
@@ -76,7 +80,9 @@ def test_an_end_at_a_record_dated_ahead_is_told_and_an_ordinary_one_is_not() -> 
     ordinary = replace(FULL, from_time=0, tail=RangeTail(10, next_ms=END + 3_600_000))
     assert warnings(DAY, ordinary) == [w for w in warnings(DAY, ordinary) if "in the future" in w]
     ahead = " ".join(warnings(DAY, replace(ordinary, tail=RangeTail(10, next_ms=END + 400 * 86_400_000))))
-    assert "nothing is read from offset 10 of partition 0, where the next record is 400 days later" in ahead
+    assert (
+        "the replay stops reading at offset 10 of partition 0, where the next record is dated 400 days after" in ahead
+    )
     assert "readToEnd" in ahead
 
 
@@ -85,9 +91,9 @@ def test_what_was_not_read_is_told_briefly_when_the_replay_is_done() -> None:
     plan = plan_replay(spec(DAY), [observed(looked_at, looked_at, FULL)], NOW).plan
     assert plan is not None
     assert describe_unread_offsets(plan) == (
-        "the range ends at offset 10 of partition 0, and before the end of 1 more partition, because the records that"
-        " Sluice sampled from there on are later than 2026-12-23T00:00:00Z; spec.source.range.readToEnd also checks the"
-        " others for late arrivals"
+        "reading stops at offset 10 of partition 0, and before the end of 1 more partition, because the records that "
+        "Sluice sampled after that point are all later than 2026-12-23T00:00:00Z. To check every remaining record for "
+        "late arrivals, set spec.source.range.readToEnd"
     )
     whole = plan_replay(spec(DAY), [observed(replace(looked_at, tail=RangeTail(10, certain=True)))], NOW).plan
     assert whole is not None

@@ -30,7 +30,7 @@ def test_more_than_an_object_can_hold_is_refused_with_a_way_out() -> None:
     why = explain_large_plan(plan(30_000))
     assert why is not None
     assert "30,000 partitions" in why
-    assert "create several ReplayJobs" in why
+    assert "among several ReplayJobs" in why
 
 
 def test_the_smallest_plan_that_is_refused_is_larger_than_the_limit_that_is_named() -> None:
@@ -41,4 +41,4 @@ def test_the_smallest_plan_that_is_refused_is_larger_than_the_limit_that_is_name
         key=lambda size: explain_large_plan(fitting.model_copy(update={"hash": "h" * size})) is not None,
     )
     why = explain_large_plan(fitting.model_copy(update={"hash": "h" * room}))
-    assert "takes 1,409 KiB, but Kubernetes has room for 1,408 KiB" in str(why)
+    assert "takes 1,409 KiB, but Kubernetes can store at most 1,408 KiB" in str(why)

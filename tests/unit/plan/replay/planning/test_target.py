@@ -56,8 +56,8 @@ def test_a_partition_that_goes_nowhere_or_too_far_is_refused() -> None:
     too_far = plan_replay(explicit((0, 5), (1, 0)), [observed(KEPT, KEPT)], NOW).refusal
     assert too_far is not None
     assert (
-        "partition 0 of source is copied to partition 5 of target, which doesn't exist: raise its partitions from"
-        " 2 to at least 6"
+        "partition 0 of source would be copied to partition 5 of target, which doesn't exist: increase the target's "
+        "partitions from 2 to at least 6"
     ) in too_far
 
 
@@ -66,8 +66,8 @@ def test_across_clusters_the_target_has_a_partition_for_each_position(how: dict[
     asked = to(clusterRef={"name": "other"}, **how)
     refusal = plan_replay(asked, [observed(KEPT, KEPT, KEPT, target_partitions=2)], NOW).refusal
     assert (
-        "topic target needs at least 3 partitions (it has 2), because progress between clusters is stored for each"
-        " partition of the target, and partition 2 of source is copied"
+        "topic target needs at least 3 partitions (it has 2), because partition 2 of source is copied, and the "
+        "progress of a replay between clusters is stored"
     ) in (refusal or "")
     assert plan_replay(asked, [observed(KEPT, KEPT, target_partitions=2)], NOW).refusal is None
 
@@ -81,7 +81,7 @@ def test_another_cluster_is_another_plan() -> None:
 def test_several_into_one_is_said() -> None:
     plan = plan_replay(to(partitioning="Explicit", partition=1), [observed(KEPT, KEPT)], NOW).plan
     assert plan is not None
-    assert "the records of each stay in order" in plan.warnings[0]
+    assert "The records of each source partition stay in order" in plan.warnings[0]
 
 
 @pytest.mark.parametrize(

@@ -86,13 +86,13 @@ def plan_of(asked: Rewind, seen: RewindInput) -> RewindPlan:
         ({"at": "Earliest"}, 100, None),
         ({"at": "Latest"}, 900, "skips up to 400 records that it hasn't read: 400 in orders"),
         ({"offset": 200}, 200, None),
-        ({"offset": 5}, 100, "the range begins at offset 5, but the beginning of orders-0 is deleted"),
-        ({"offset": 5000}, 900, "orders-0 ends before offset 5000: the end is used"),
+        ({"offset": 5}, 100, "the range starts at offset 5, but the beginning of orders-0 is deleted"),
+        ({"offset": 5000}, 900, "orders-0 ends before offset 5000, so the group is moved to the end there"),
         ({"time": "2026-11-24T06:00:00Z"}, 300, None),
         ({"shift": -50}, 450, None),
         ({"shift": 50}, 550, "skips up to 50 records"),
         ({"shift": -5000}, 100, "the beginning of orders-0 is deleted"),
-        ({"shift": 5000}, 900, "orders-0 ends before that"),
+        ({"shift": 5000}, 900, "orders-0 ends before the requested offset"),
     ],
 )
 def test_positions_go_where_they_should_or_to_the_nearer_end(
@@ -100,7 +100,7 @@ def test_positions_go_where_they_should_or_to_the_nearer_end(
 ) -> None:
     plan = plan_of(rewind(to), observed({place(0): 500}, topics={"orders": topic("orders", 1)}))
     assert [move.after for move in plan.moves] == [expected]
-    told = [text for text in plan.warnings if not text.startswith("open transactions")]
+    told = [text for text in plan.warnings if not text.startswith("a transaction is still open")]
     assert (warning is None) is (told == [])
     assert warning is None or any(warning in text for text in told)
 
@@ -109,13 +109,16 @@ def test_no_record_that_late_is_the_end_and_it_is_said() -> None:
     seen = observed({place(0): 500}, PartitionBounds(100, 900, 900))
     plan = plan_of(rewind({"time": "2030-01-01T00:00:00Z"}), seen)
     assert [move.after for move in plan.moves] == [900]
-    assert "orders-0 has no record at or after 2030-01-01T00:00:00+00:00: the end is used" in plan.warnings
+    assert (
+        "orders-0 has no record at or after 2030-01-01T00:00:00+00:00, so the group is moved to the end there"
+        in plan.warnings
+    )
 
 
 def test_an_offset_that_looks_like_a_time_is_told_with_the_time() -> None:
     plan = plan_of(rewind({"offset": 1706745600000}), observed({place(0): 500}))
     assert plan.warnings[0] == (
-        "orders-0 ends before offset 1706745600000: the end is used (if a time is meant, set "
+        "orders-0 ends before offset 1706745600000, so the group is moved to the end there (if you meant a time, set "
         "spec.rewind.to.time to 2024-02-01T00:00:00Z)"
     )
 
@@ -131,14 +134,17 @@ def test_a_rewind_goes_ahead_as_well_unless_it_may_only_go_back() -> None:
     assert ahead.plan is not None
     assert ahead.plan.skipped == 240
     assert (
-        "the group skips up to 240 records that it hasn't read: 190 in other, 50 in orders; set "
-        "spec.rewind.onlyBack to leave such positions where they are"
+        "the group skips up to 240 records that it hasn't read: 190 in other, 50 in orders; to avoid moving any "
+        "offset forward, set spec.rewind.onlyBack"
     ) in ahead.plan.warnings
     back = plan_rewind(rewind(asked, onlyBack=True), "job", seen, NOW)
     assert {at: after for at, (_, after) in ways(back).items()} == {**positions, place(0): 300}
     assert back.plan is not None
     assert (back.plan.skipped, back.plan.forward) == (0, 0)
-    assert "orders-1, other-0 stay: the group is already before the goal there" in back.plan.warnings
+    assert (
+        "the group keeps its offset in orders-1, other-0, because it hasn't reached the requested position there and "
+        "spec.rewind.onlyBack is set" in back.plan.warnings
+    )
 
 
 @pytest.mark.parametrize("only_back", [False, True])
@@ -156,7 +162,7 @@ def test_without_topics_every_position_moves_that_the_group_has_and_none_is_made
     planned = plan_rewind(rewind({"at": "Earliest"}), "job", seen, NOW)
     assert ways(planned) == {place(1): (200, 100), place(0, "other"): (500, 100)}
     assert planned.plan is not None
-    assert "gone-0 no longer exist: their positions aren't moved" in planned.plan.warnings
+    assert "gone-0 no longer exists, so the group's offsets there aren't moved" in planned.plan.warnings
 
 
 def test_topics_and_partitions_restrict_it_and_what_has_no_position_is_left_alone() -> None:
@@ -166,14 +172,15 @@ def test_topics_and_partitions_restrict_it_and_what_has_no_position_is_left_alon
     assert ways(planned) == {place(1): (500, 100)}
     assert planned.plan is not None
     assert any(
-        text.startswith("the group has no position in orders-3, and gets none") for text in planned.plan.warnings
+        text.startswith("the group has no committed offset in orders-3, and the Rewind doesn't set one")
+        for text in planned.plan.warnings
     )
 
 
 @pytest.mark.parametrize(
     ("asked", "seen", "sentence_"),
     [
-        (rewind({"at": "Latest"}), observed({}), "group billing has no committed position"),
+        (rewind({"at": "Latest"}), observed({}), "group billing has no committed offsets"),
         (rewind({"at": "Latest"}, {"topic": "x"}), observed({place(0): 1}), "topic x doesn't exist"),
         (
             rewind({"at": "Latest"}, {"topic": "orders", "partitions": [9]}),
@@ -183,7 +190,7 @@ def test_topics_and_partitions_restrict_it_and_what_has_no_position_is_left_alon
         (
             rewind({"at": "Latest"}, {"topic": "other"}),
             observed({place(0): 1}, topics={"orders": topic("orders", 4), "other": topic("other", 1)}),
-            "group billing has no position in topic other",
+            "group billing has no committed offsets in topic other",
         ),
         (rewind({"at": "Latest"}), observed({place(0, "gone"): 1}), "every topic in which group"),
         (rewind({"at": "Latest"}), observed({}, kind="share"), "is a share group"),
@@ -191,12 +198,12 @@ def test_topics_and_partitions_restrict_it_and_what_has_no_position_is_left_alon
         (
             rewind({"snapshot": "s"}),
             observed({}, snapshot=Snapshot("s", "sales", "t", {"orders": "id-orders"}, {place(0): 1})),
-            "snapshot s is of group sales, not of billing",
+            "snapshot s belongs to group sales, not to billing",
         ),
         (
             rewind({"snapshot": "s"}),
             observed({}, snapshot=Snapshot("s", "billing", "t", {"orders": "another"}, {place(0): 1})),
-            "topic orders was deleted and created again after snapshot s",
+            "topic orders was deleted and created again, or restored from an archive, after snapshot s",
         ),
     ],
 )
@@ -229,7 +236,7 @@ def test_a_snapshot_is_restored_as_it_was_and_what_it_does_not_have_stays() -> N
     )
     assert ways(planned) == {place(0): (100, 940), place(1): (None, 200)}
     assert planned.plan is not None
-    assert "the snapshot has no position for orders-2: they aren't moved" in planned.plan.warnings
+    assert "the snapshot has no offset for orders-2, so the group's offsets there aren't moved" in planned.plan.warnings
     assert planned.plan.skipped == 840, "the group may have been put back to read them again"
 
 
@@ -242,7 +249,8 @@ def test_who_keeps_a_group_busy_is_named() -> None:
     assert found.startswith("group g has 7 members: m0 (client app at 10.0.0.7); m1")
     assert found.endswith(" and 2 more")
     assert (
-        describe_busy_group(GroupDescription("g", "Stable", "streams", 0), ()) == "group g has members (it is Stable)"
+        describe_busy_group(GroupDescription("g", "Stable", "streams", 0), ())
+        == "group g has members (its state is Stable)"
     )
 
 
@@ -263,7 +271,7 @@ def test_a_plan_holds_as_long_as_the_group_stands_and_its_goal_exists() -> None:
 def test_a_group_that_moves_without_members_is_no_empty_one() -> None:
     plan = plan_of(rewind({"at": "Earliest"}), observed({place(0): 500}))
     assert explain_moving_group(plan, {place(0): 500}, NOW) is None
-    assert "without staying members" in (explain_moving_group(plan, {place(0): 501}, NOW) or "")
+    assert "clients that aren't members" in (explain_moving_group(plan, {place(0): 501}, NOW) or "")
     assert explain_moving_group(plan, {place(0): 501}, NOW + timedelta(minutes=1)) is None
 
 
@@ -277,16 +285,14 @@ def test_what_is_shown_is_bounded_and_has_the_longest_ways() -> None:
     assert status.snapshot == f"job-20261124t120000z-{status.hash[:4]}"  # another plan in that second has its own
     assert (
         summarize_rewind(plan, done=True)
-        == "500 positions of group billing in 1 topic were moved, 125,250 offsets back"
+        == "group billing was moved back by 125,250 offsets in total in 500 partitions of topic orders"
     )
 
 
 def test_nothing_to_do_is_said() -> None:
     plan = plan_of(rewind({"shift": 0}), observed({place(0): 500}))
     assert plan.moved == ()
-    assert (
-        summarize_rewind(plan, done=False) == "every position of group billing is where it should be: nothing is moved"
-    )
+    assert summarize_rewind(plan, done=False) == "group billing is already at the requested offsets"
 
 
 def test_undoing_says_what_is_consumed_again_and_what_it_can_not_put_back() -> None:
@@ -296,12 +302,12 @@ def test_undoing_says_what_is_consumed_again_and_what_it_can_not_put_back() -> N
     back = plan_undo(plan, observed({place(0): 520, place(1): 700}, cut), NOW)
     assert {m.place: m.after for m in back.moves} == {place(0): 500, place(1): 650}
     assert back.warnings == (
-        "the former offsets in orders-1 no longer exist: the nearest ones are used",
-        "the group has consumed more records since then: 70 offsets will be consumed again",
+        "the previous offsets in orders-1 no longer exist, so the nearest existing offsets are used",
+        "the group has consumed more records since the Rewind, so 70 offsets will be consumed again",
     )
     gone = plan_undo(plan, observed({place(0): 200}, topics={"orders": topic("orders", 4, "another")}), NOW)
     assert gone.moves == ()
-    assert "orders-0, orders-1 were deleted, or created again, since then" in gone.warnings[0]
+    assert "orders-0, orders-1 aren't moved, because the topic was deleted or created again" in gone.warnings[0]
 
 
 OFFSETS = st.integers(0, 120)
@@ -378,7 +384,7 @@ def test_a_move_ahead_to_a_snapshot_counts_as_skipped_and_newer_partitions_are_n
     plan = plan_rewind(rewind({"snapshot": "s"}, {"topic": "orders", "partitions": [0, 2]}), "job", there, NOW).plan
     assert plan is not None
     assert plan.skipped == 400
-    assert plan.warnings[0] == "the snapshot has no position for orders-2: they aren't moved"
+    assert plan.warnings[0] == "the snapshot has no offset for orders-2, so the group's offsets there aren't moved"
 
 
 def test_internal_topics_of_kafka_streams_move_only_if_they_are_named() -> None:
@@ -399,4 +405,4 @@ def test_internal_topics_of_kafka_streams_move_only_if_they_are_named() -> None:
 def test_a_group_that_commits_without_members_may_overwrite_its_rewind() -> None:
     plan = plan_rewind(rewind({"at": "Earliest"}), "job", observed({place(0): 500}, kind=""), NOW).plan
     assert plan is not None
-    assert any("their next commit overwrites the new positions" in warning for warning in plan.warnings)
+    assert any("their next commit overwrites the new offsets" in warning for warning in plan.warnings)
