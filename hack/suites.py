@@ -92,6 +92,7 @@ SUITES: Final = (
         minutes=22,
         tests=(
             *_integration(
+                "guides/",
                 "replay/",
                 "replay/test_job.py::test_an_operator_killed_after_each_single_effect_goes_on_where_it_was",
                 "worker/",
@@ -109,6 +110,7 @@ SUITES: Final = (
             *_package("kafka/wire/*", "kafka/record*"),
             "*/support/replay*",
             "*/support/redrive*",
+            *("examples/replay-safe-consumer/*", "docs/guides/replay-safe-consumers.md", "docs/guides/incident.md"),
         ),
     ),
     Suite(

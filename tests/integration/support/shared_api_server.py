@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -163,7 +163,7 @@ def _make_markers(resource: str, name: str) -> dict[str, Body]:
 
 
 @contextmanager
-def start_shared_api_server(folder: Path, program: Path | None = None) -> Iterator[Path]:
+def start_shared_api_server(folder: Path, program: Path | None = None, flags: Sequence[str] = ()) -> Iterator[Path]:
     """As ``control_plane.start``, for an API server that is cleaned up after each test; its kubeconfig."""
     policy, log = folder / "audit-policy.json", folder / "audit.log"
     writes = {
@@ -175,7 +175,8 @@ def start_shared_api_server(folder: Path, program: Path | None = None) -> Iterat
     rules = [{"level": "None", "users": ["system:apiserver"]}, writes]
     policy.write_text(json.dumps({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules}))
     log.touch()
-    with control_plane.start(folder, program, [f"--audit-policy-file={policy}", f"--audit-log-path={log}"]) as running:
+    audit_flags = [f"--audit-policy-file={policy}", f"--audit-log-path={log}"]
+    with control_plane.start(folder, program, [*audit_flags, *flags]) as running:
         _servers[running.kubeconfig] = SharedApiServer(running.kubeconfig, log)
         try:
             yield running.kubeconfig
