@@ -15,7 +15,7 @@ LEAST_FLOOR: Final = 1024
 NEEDS_OBJECTIVE: Final = cel(
     "!has(self.backpressure) || has(self.lagObjective)"
     " || (has(self.backpressure.causes) && !('Lag' in self.backpressure.causes))",
-    "backpressure needs to know when the group is behind: set lagObjective, or backpressure.causes: [Disk]",
+    "backpressure requires a lag objective to detect that the group is behind: set lagObjective, or set backpressure.causes: [Disk]",
 )
 """Rule on the spec of a ConsumerGroup."""
 
@@ -35,7 +35,7 @@ class UserReference(Model):
         default=None,
         min_length=1,
         max_length=63,
-        description="Namespace of the User, if it isn't the group's own. That User must list the group's namespace in `spec.backpressure.allowedNamespaces`.",
+        description="Namespace of the User, if it differs from the ConsumerGroup's namespace. That User must list the group's namespace in `spec.backpressure.allowedNamespaces`.",
     )
 
 
@@ -45,21 +45,21 @@ class Backpressure(Model):
     users: list[UserReference] = Field(
         min_length=1,
         max_length=50,
-        description="Users that Sluice slows. A quota applies to all topics that a user writes to; `status.backpressure.users` lists these topics.",
+        description="Users whose producers Sluice may slow down. A quota applies to all topics that a user writes to; `status.backpressure.users` lists these topics.",
     )
     min_bytes_per_second: int = Field(
         ge=LEAST_FLOOR,
-        description="Lowest limit: bytes a second that each of these Users may always write to each broker. A producer has to be able to send its full buffer within its `delivery.timeout.ms`. With the defaults of Java clients, set at least 300000 for each producer of a User.",
+        description="Minimum quota, in bytes per second for each User and broker. Choose a value at which a producer can send its full buffer within its `delivery.timeout.ms`. With the defaults of Java clients, set at least 300000 for each producer of a User.",
     )
     after: Duration | None = Field(
         default=None,
-        description=f"Time for which the group must be behind before producers are slowed, so that more consumers can start first. Default: `{DEFAULT_AFTER}`. If a disk is nearly full, producers are slowed at once.",
+        description=f"How long the group must be behind before Sluice slows producers, which gives more consumers time to start. Default: `{DEFAULT_AFTER}`. If a disk is nearly full, producers are slowed immediately.",
     )
     causes: list[Cause] | None = Field(
         default=None,
         min_length=1,
         max_length=2,
-        description="`Lag`: the group misses its `lagObjective`. `Disk`: a broker's disk is nearly full (`room: Low` in the cluster's `status.storage`); this doesn't work with external clusters. Default: both.",
+        description="When to slow producers. `Lag`: the group exceeds its `lagObjective`. `Disk`: a broker's disk is nearly full (`room: Low` in the cluster's `status.storage`), which Sluice can't detect on external clusters. Default: both.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
 
@@ -71,34 +71,34 @@ class PlannedUser(Model):
     namespace: str = Field(description="Namespace of the User.")
     also_writes: list[str] | None = Field(
         default=None,
-        description="Other topics that the User's ACLs let it write to. Its writes to them are slowed too. `*` stands for any characters.",
+        description="Other topics that the User's ACLs let it write to. Its writes to them are slowed too. `*` matches any characters.",
     )
     problem: str | None = Field(default=None, description="Why the User can't be slowed.")
     bytes_per_second: int | None = Field(
         default=None,
-        description="Bytes a second that the User may write to each broker. Present only while the User is slowed.",
+        description="Bytes per second that the User may write to each broker. Present only while the User is slowed.",
     )
     measured_bytes_per_second: int | None = Field(
         default=None,
-        description="Bytes a second by which the User's topics grew on the busiest broker, before the User was slowed. When Sluice has raised the limit to this rate again, it removes the limit.",
+        description="Growth of the User's topics on the busiest broker before the User was slowed, in bytes per second. Sluice removes the limit when it has raised the limit back to this rate.",
     )
     changed_at: Timestamp | None = Field(default=None, description="When Sluice last lowered or raised the limit.")
     raises: int | None = Field(
-        default=None, description="How often Sluice has raised the limit since it last lowered it."
+        default=None, description="Number of times that Sluice has raised the limit since it last lowered it."
     )
 
 
 class BackpressureStatus(Model):
     """The plan of a group's backpressure, and its present step."""
 
-    users: list[PlannedUser] = Field(default_factory=list, description="The Users of `spec.backpressure.users`.")
+    users: list[PlannedUser] = Field(default_factory=list, description="The Users listed in `spec.backpressure.users`.")
     cause: Cause | None = Field(
         default=None,
         description="The latest reason for slowing Users: `Lag` or `Disk`. Present only while a User is slowed.",
     )
     behind_since: Timestamp | None = Field(
         default=None,
-        description="Since when the group has been behind. `spec.backpressure.after` counts from this time.",
+        description="When the group fell behind. The delay in `spec.backpressure.after` starts at this time.",
     )
     until: Timestamp | None = Field(
         default=None,
@@ -117,19 +117,19 @@ class BackpressureConsent(Model):
     min_bytes_per_second: int | None = Field(
         default=None,
         ge=LEAST_FLOOR,
-        description="Bytes a second that this User may always write to each broker, even if a ConsumerGroup has a lower `minBytesPerSecond`.",
+        description="Bytes per second that this User may always write to each broker, even if a ConsumerGroup specifies a lower `minBytesPerSecond`.",
     )
 
 
 class Slowed(Model):
     """The quota by which ConsumerGroups slow a User. It is written before Kafka gets it, and removed afterwards."""
 
-    bytes_per_second: int = Field(description="Bytes a second that the user may produce to a broker.")
+    bytes_per_second: int = Field(description="Bytes per second that the User may write to each broker.")
     own_bytes_per_second: int | None = Field(
         default=None,
         description="The User's own `spec.quotas.producerByteRate`, which applies again when the User is no longer slowed.",
     )
     lowered_at: Timestamp | None = Field(
         default=None,
-        description="When Kafka accepted the latest lowering of the quota. Missing until Kafka has accepted it.",
+        description="When Kafka accepted the latest reduction of the quota. Missing until Kafka has accepted it.",
     )

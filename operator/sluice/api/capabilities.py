@@ -42,5 +42,7 @@ class CapabilityStatus(Model):
     """Whether a feature of Sluice works with this Kafka."""
 
     name: str = Field(description=f"The feature: {', '.join(f'`{capability}`' for capability in Capability)}.")
-    works: Works = Field(description="Whether the feature can be used. `Unknown`: Sluice couldn't try it.")
-    message: str | None = Field(default=None, description="What this Kafka lacks, unless `works` is `Yes`.")
+    works: Works = Field(description="Whether the feature can be used. `Unknown`: Sluice couldn't check it.")
+    message: str | None = Field(
+        default=None, description="Why the feature is unavailable, limited or unchecked. Missing if `works` is `Yes`."
+    )

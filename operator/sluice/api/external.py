@@ -16,7 +16,7 @@ class ExternalTls(Model):
 
     ca_secret_ref: SecretKeyReference | None = Field(
         default=None,
-        description="CA certificates in PEM that are trusted for the brokers, instead of the system's CAs. Default: the system's CAs.",
+        description="PEM-encoded CA certificates for verifying the brokers. They replace the system's CAs. Default: the system's CAs.",
     )
 
 
@@ -43,17 +43,19 @@ class TokenEndpoint(Model):
         max_length=500,
         pattern=HTTPS_URL,
         json_schema_extra=pattern_message(
-            "tokenUrl has to be a URL that begins with https://, since it gets the secret"
+            "tokenUrl must start with https://, because the client secret is sent to this URL"
         ),
         description="URL of the token endpoint: `token_endpoint` in `<issuer>/.well-known/openid-configuration`.",
     )
-    scope: str | None = Field(default=None, max_length=1000, description="Scopes to ask for, separated by spaces.")
+    scope: str | None = Field(
+        default=None, max_length=1000, description="OAuth scopes to request, separated by spaces."
+    )
     audience: str | None = Field(
-        default=None, max_length=500, description="Parameter `audience`, for servers that need it."
+        default=None, max_length=500, description="The `audience` parameter, for OAuth servers that require it."
     )
     ca_secret_ref: SecretKeyReference | None = Field(
         default=None,
-        description="CA certificates in PEM that are trusted for `tokenUrl`, instead of the system's CAs. Default: the system's CAs.",
+        description="PEM-encoded CA certificates for verifying `tokenUrl`. They replace the system's CAs. Default: the system's CAs.",
     )
 
 
@@ -63,47 +65,48 @@ class ExternalAuthentication(Model):
     model_config = rules(
         cel(
             "has(self.secretName) || self.type == 'AWS_MSK_IAM'",
-            "set secretName to the Secret with the credentials; only AWS_MSK_IAM works without one",
+            "secretName is required for every type except AWS_MSK_IAM: set it to the name of the Secret that contains the credentials",
         ),
         cel(
             "self.type == 'OAUTHBEARER' || !(has(self.clientCredentials) || has(self.extensions))",
-            "clientCredentials and extensions are for type OAUTHBEARER: set that type, or remove them",
+            "clientCredentials and extensions apply only to type OAUTHBEARER: set that type, or remove these fields",
         ),
         cel(
             "self.type == 'AWS_MSK_IAM' || !has(self.region)",
-            "region is for type AWS_MSK_IAM: set that type, or remove it",
+            "region applies only to type AWS_MSK_IAM: set that type, or remove region",
         ),
         cel(
             "!has(self.extensions) || self.extensions.all(name, name != 'auth' && name.matches('^[A-Za-z]+$'))",
-            "Kafka only takes extensions whose names are letters, such as logicalCluster, and none named auth",
+            "names in extensions may contain only letters, as in logicalCluster, and Kafka doesn't accept the name auth",
         ),
     )
 
-    type: ExternalAuthenticationType = Field(description="Mechanism.")
+    type: ExternalAuthenticationType = Field(description="Authentication mechanism.")
     secret_name: str | None = Field(
         default=None,
         min_length=1,
-        description="Secret with `username` and `password`, or with `tls.crt` and `tls.key` for TLS. The Secret of a"
-        " Strimzi KafkaUser works as it is. For OAUTHBEARER it has a `token`, or `clientId` and `clientSecret` with"
-        " `clientCredentials`, and `username` if the token doesn't name Sluice's principal."
-        " For AWS_MSK_IAM it has `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`; without a"
-        " Secret, Sluice uses the operator's IAM role, if the chart's `cloudIdentity.namespaces` allows it.",
+        description="Name of the Secret that contains `username` and `password`, or `tls.crt` and `tls.key` for TLS."
+        " You can use the Secret of a Strimzi KafkaUser unchanged. For OAUTHBEARER, it contains `token`,"
+        " or `clientId` and `clientSecret` if you use `clientCredentials`. Add `username` if the token"
+        " doesn't identify Sluice's principal. For AWS_MSK_IAM, it contains `AWS_ACCESS_KEY_ID` and"
+        " `AWS_SECRET_ACCESS_KEY`. Without a Secret, Sluice uses the operator's IAM role, if the chart's"
+        " `cloudIdentity.namespaces` allows it.",
     )
     client_credentials: TokenEndpoint | None = Field(
-        default=None, description="For OAUTHBEARER: get tokens from an OAuth server, and renew them."
+        default=None, description="For OAUTHBEARER: the OAuth server from which Sluice fetches and renews tokens."
     )
     extensions: dict[str, Annotated[str, Field(max_length=500, pattern=r"^[ -~]+$")]] | None = Field(
         default=None,
         max_length=20,
-        description="For OAUTHBEARER: SASL extensions that brokers get with the token, such as Confluent Cloud's"
-        " `logicalCluster` and `identityPoolId`.",
+        description="For OAUTHBEARER: SASL extensions that are sent to the brokers with the token, such as Confluent"
+        " Cloud's `logicalCluster` and `identityPoolId`.",
     )
     region: str | None = Field(
         default=None,
         max_length=40,
         pattern=r"^[a-z]+(-[a-z]+)+-[0-9]+$",
-        json_schema_extra=pattern_message("region has to be the code of an AWS region, such as eu-central-1"),
-        description="For AWS_MSK_IAM: the cluster's region. Default: the one in the brokers' addresses.",
+        json_schema_extra=pattern_message("region must be an AWS region code, such as eu-central-1"),
+        description="For AWS_MSK_IAM: the cluster's region. Default: the region in the brokers' addresses.",
     )
 
 
@@ -113,28 +116,31 @@ class ExternalCluster(Model):
     model_config = rules(
         cel(
             "!has(self.authentication) || self.authentication.type != 'TLS' || has(self.tls)",
-            "authentication by TLS needs external.tls: clients can't show a certificate without encryption (tls: {} trusts the system's authorities)",
+            "TLS authentication requires an encrypted connection: set external.tls (tls: {} trusts the system's CAs)",
         ),
         cel(
             "!has(self.authentication) || self.authentication.type != 'PLAIN' || has(self.tls)",
-            "PLAIN sends the password unencrypted: set external.tls too (tls: {} trusts the system's CAs), or use SCRAM",
+            "without TLS, PLAIN would send the password unencrypted: set external.tls (tls: {} trusts the system's CAs), or use SCRAM",
         ),
         cel(
             "!has(self.authentication) || !(self.authentication.type in ['OAUTHBEARER', 'AWS_MSK_IAM']) || has(self.tls)",
-            "a token would be sent unencrypted: set external.tls too (tls: {} trusts the system's CAs)",
+            "without TLS, the token would be sent unencrypted: set external.tls (tls: {} trusts the system's CAs)",
         ),
     )
 
     bootstrap_servers: list[Annotated[str, Field(min_length=1, max_length=300)]] = Field(
-        min_length=1, max_length=50, description="`host:port` of some brokers."
+        min_length=1, max_length=50, description="Addresses of one or more brokers, as `host:port`."
     )
     tls: ExternalTls | None = Field(
-        default=None, description="Encrypt connections. Without this field, they are plain text."
+        default=None, description="Encrypt connections with TLS. Without this field, connections are unencrypted."
     )
-    authentication: ExternalAuthentication | None = Field(default=None, description="Credentials; none if left out.")
+    authentication: ExternalAuthentication | None = Field(
+        default=None, description="Sluice's credentials. Without this field, Sluice doesn't authenticate."
+    )
     read_only: bool = Field(
         default=False,
-        description="Only read from this Kafka. Sluice changes nothing in it: no topic, configuration, ACL, quota,"
-        " credential or committed offset. Each object that refers to the cluster reports in its condition `Ready` what Sluice would change.",
+        description="Only read from this Kafka cluster. Sluice doesn't change any topic, configuration, ACL, quota,"
+        " credential or committed offset. Instead, the `Ready` condition of each object that refers to the"
+        " cluster reports what Sluice would change.",
         json_schema_extra=omit_default(),
     )

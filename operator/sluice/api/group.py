@@ -40,18 +40,18 @@ class StartPosition(Model):
     model_config = rules(
         cel(
             "(self.from == 'Time') == has(self.time)",
-            "startPosition.time is needed with from: Time, and not allowed otherwise",
+            "startPosition.time is required with from: Time, and isn't allowed with other values of from",
         ),
     )
 
     from_: StartFrom = Field(
         alias="from",
         default=StartFrom.EARLIEST,
-        description="Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset is committed, and the members' `auto.offset.reset` decides.",
+        description="Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, Sluice commits no offset, and the consumers' `auto.offset.reset` applies.",
     )
     time: Timestamp | None = Field(
         default=None,
-        description="With `from: Time`: the group starts at the first record at or after this time. It needs its zone, as in `2026-11-01T00:00:00Z`.",
+        description="With `from: Time`: the group starts at the first record at or after this time. Include the time zone, as in `2026-11-01T00:00:00Z`.",
     )
 
 
@@ -61,7 +61,7 @@ class LagObjective(Model):
     model_config = rules(
         cel(
             "!has(self.targetPercent) || has(self.maxRecords) || has(self.maxSeconds)",
-            "targetPercent needs a limit for the lag: set maxRecords or maxSeconds",
+            "targetPercent requires a lag limit: set maxRecords or maxSeconds",
         ),
     )
 
@@ -110,7 +110,7 @@ class ConsumerGroupSpec(Model):
     )
     start_position: StartPosition = Field(
         default=StartPosition(),
-        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. The position applies again where committed offsets have expired, unless `snapshots` is set; `Latest` then skips no records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset` decides instead: set it to `earliest`.",
+        description="Where the group starts in partitions without a committed offset. Sluice commits this offset while the group has no members. It does so again if offsets expire, unless `snapshots` is set. In that case, `Latest` doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset` applies instead, so set it to `earliest`.",
     )
     snapshots: SnapshotSchedule | None = Field(
         default=None,
@@ -125,12 +125,14 @@ class ConsumerGroupSpec(Model):
         default=None,
         min_length=1,
         max_length=1000,
-        description="Consent to deleting a group that existed before this object (see `status.origin`). Set it to the group's id. The group is then deleted with the object if `deletionPolicy` is `Delete`.",
+        description="Confirms the deletion of a group that existed before this object (see `status.origin`). Set it to the group's id. The group is then deleted with the object if `deletionPolicy` is `Delete`.",
     )
-    lag_objective: LagObjective | None = Field(default=None, description="How far behind the group may be.")
+    lag_objective: LagObjective | None = Field(
+        default=None, description="The maximum lag that is acceptable for the group."
+    )
     type: GroupType | None = Field(
         default=None,
-        description="`Share`: a share group, whose members take records as from a queue (Kafka 4.2). Default: `Consumer`, for all other groups.",
+        description="`Share`: a share group, whose members consume records like a queue (Kafka 4.2 or later). Default: `Consumer`, for all other groups.",
     )
     share: Share | None = Field(default=None, description="With `type: Share`: settings of the group in Kafka.")
     dead_letters: DeadLetters | None = Field(default=None, description="The group's dead-letter topic, and its limits.")
@@ -152,13 +154,14 @@ class Notice(Model):
     """Something that happened to the group's positions."""
 
     reason: str = Field(description="Reason of the Event that reported it.")
-    at: Timestamp = Field(description="When Sluice last found it.")
+    at: Timestamp = Field(description="When Sluice last detected the problem.")
     message: str = Field(description="What happened, and what to do.")
     loss: bool = Field(
         description="Whether the group may skip or repeat records because of it. The condition `OffsetsKept` is `False` then."
     )
     records: int | None = Field(
-        default=None, description="With `PositionOutOfRange`: highest number of records that were deleted unconsumed."
+        default=None,
+        description="With `PositionOutOfRange`: the maximum number of records that were deleted before the group read them.",
     )
 
 
@@ -166,9 +169,9 @@ class ConsumerGroupStatus(Status):
     """Observed state of the group, without its ever-changing numbers (those are metrics)."""
 
     group_id: str | None = Field(default=None, description="Group id in Kafka.")
-    cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka that has the group.")
+    cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka cluster that stores the group.")
     backpressure: BackpressureStatus | None = Field(
-        default=None, description="The Users that the group may slow, and their present limits."
+        default=None, description="The Users that the group may slow, and their current limits."
     )
     origin: GroupOrigin | None = Field(
         default=None,
@@ -177,7 +180,7 @@ class ConsumerGroupStatus(Status):
     snapshots: SnapshotsStatus | None = Field(default=None, description="Scheduled and manual snapshots.")
     notices: list[Notice] = Field(
         default_factory=list,
-        description="What happened to the group's positions within the last day: the latest notice of each reason.",
+        description="Warnings about the group's offsets from the last day: the latest one for each reason.",
     )
     membership: MembershipStatus | None = Field(
         default=None, description="State and members of the group. It changes at most once a minute."
@@ -191,7 +194,7 @@ class ConsumerGroupStatus(Status):
         description="With `lagObjective.targetPercent`: the periods of the last 30 days in which the lag was above the objective.",
     )
     lag_report: LagReport | None = Field(
-        default=None, description="Lag in each partition. Present only while `kubectl sluice group show` asks for it."
+        default=None, description="Lag in each partition. Present only while `kubectl sluice group show` requests it."
     )
     dead_letters: DeadLettersStatus | None = Field(default=None, description="State of the dead-letter topic.")
     share_settings: list[str] | None = Field(
@@ -203,11 +206,11 @@ class ConsumerGroupStatus(Status):
         description="Topics in which the group has started, with their Kafka ids. A topic that was created again has another id, and the group consumes it from its first record.",
     )
     unstarted_topic_ids: dict[str, str] = Field(
-        default_factory=dict, description="Kafka's ids of the topics in which the group has yet to get an offset."
+        default_factory=dict, description="Kafka's ids of the topics in which the group doesn't have an offset yet."
     )
     partitions: dict[str, int] = Field(
         default_factory=dict,
-        description="Number of partitions that the group knows, by topic. The group consumes partitions that are added later from their first record on, and the number grows when it has offsets there.",
+        description="Number of partitions in which the group has started, by topic. The group reads partitions that are added later from their first record, and the number grows once it has offsets for them.",
     )
 
 

@@ -60,11 +60,11 @@ class DeadLettersStatus(Model):
 
     topic_id: str = Field(description="Kafka's id of the dead-letter topic.")
     redriven: dict[str, int] | None = Field(
-        default=None, description="By partition, the first offset that no completed Redrive has read."
+        default=None, description="For each partition, the first offset that no completed Redrive has read."
     )
     redriven_by: list[str] | None = Field(
         default=None,
-        description="The latest completed Redrives that took dead letters, each with the topics that it sent them to: three at most, the newest first.",
+        description="The last three completed Redrives that read dead letters, newest first, each with the topics that it sent them to.",
     )
     starts: list[int] | None = Field(default=None, description="First offset of each partition at the last check.")
     deleted: Finding | None = Field(
@@ -75,9 +75,9 @@ class DeadLettersStatus(Model):
     )
     reasons: list[RecordText] | None = Field(
         default=None,
-        description="The most frequent reasons among the latest waiting dead letters, from their headers: five at most.",
+        description="The five most frequent failure reasons in the headers of the latest waiting dead letters.",
     )
     report: DeadLettersReport | None = Field(
         default=None,
-        description="Number and age of the waiting dead letters. Present only while `kubectl sluice group show` asks for them.",
+        description="Number and age of the waiting dead letters. Present only while `kubectl sluice group show` requests them.",
     )

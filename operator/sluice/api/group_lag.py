@@ -41,7 +41,7 @@ class StuckPartition(Model):
     topic: str = Field(description="Name of the topic.")
     partition: int = Field(description="Number of the partition.")
     offset: int | None = Field(default=None, description="The committed offset, if there is one.")
-    since: Timestamp = Field(description="Since when records have been waiting there.")
+    since: Timestamp = Field(description="The time since which records have been waiting in the partition.")
 
 
 class Breach(Model):

@@ -26,9 +26,12 @@ SHARE_RULES: Final = (
     ),
     cel(
         f"!{_IS_SHARE} || !has(self.deadLetters) || !(self.deadLetters.topic in self.topics)",
-        "a share group that consumes its own dead letters would write them again for ever: remove the dead-letter topic from spec.topics",
+        "a share group can't consume its own dead-letter topic, because failed records would loop forever: remove the dead-letter topic from spec.topics",
     ),
-    cel(f"!{_IS_SHARE} || !has(self.snapshots)", "a share group has no committed offsets: remove snapshots"),
+    cel(
+        f"!{_IS_SHARE} || !has(self.snapshots)",
+        "a share group has no committed offsets to take snapshots of: remove spec.snapshots",
+    ),
     cel(
         f"!{_IS_SHARE} || !has(self.deletionPolicy) || self.deletionPolicy != 'Delete'",
         "Sluice doesn't delete share groups: remove deletionPolicy, and use kafka-share-groups.sh --delete",
@@ -58,19 +61,19 @@ class Share(Model):
         default=None,
         ge=2,
         le=32_767,
-        description="Attempts to deliver a record, after which Kafka stops delivering it (`share.delivery.count.limit`).",
+        description="Maximum number of times that Kafka delivers a record (`share.delivery.count.limit`).",
     )
     lock_duration: Duration | None = Field(
         default=None,
-        description="Time for a member to acknowledge a record, after which Kafka delivers it again (`share.record.lock.duration.ms`).",
+        description="How long a member has to acknowledge a record before Kafka delivers it again (`share.record.lock.duration.ms`).",
     )
     max_locks: int | None = Field(
         default=None,
         ge=1,
         le=1_000_000,
-        description="Records of one partition that may be in flight at a time (`share.partition.max.record.locks`).",
+        description="Maximum number of in-flight records per partition (`share.partition.max.record.locks`).",
     )
     isolation_level: IsolationLevel | None = Field(
         default=None,
-        description="With `ReadCommitted`, members get no records of open or aborted transactions (`share.isolation.level`).",
+        description="With `ReadCommitted`, members don't receive records from open or aborted transactions (`share.isolation.level`).",
     )

@@ -19,14 +19,14 @@ class SnapshotSchedule(Model):
     model_config = rules(
         cel(
             f"!has(self.every) || !{is_duration_in_cel('self.every')} || ({length_in_cel('self.every')} >= 60000 && {length_in_cel('self.every')} <= 86400000)",
-            "snapshots.every has to be between 1m and 1d",
+            "snapshots.every must be between 1m and 1d",
         ),
     )
 
     every: Duration = Field(
         default="1h",
         json_schema_extra=omit_default(),
-        description="Time between two snapshots, from `1m` to `1d`. They follow the clock in UTC: with `1h`, one is taken in the last 30 seconds of each hour.",
+        description="Time between two snapshots, from `1m` to `1d`. The schedule is aligned to UTC: with `1h`, a snapshot is taken in the last 30 seconds of each hour.",
     )
     keep: int = Field(
         default=48,
@@ -40,7 +40,7 @@ class SnapshotSchedule(Model):
 class SnapshotsStatus(Model):
     """Snapshots of the group that Kafka has."""
 
-    cluster_id: str = Field(description="Cluster id of the Kafka that has the snapshots.")
+    cluster_id: str = Field(description="Cluster id of the Kafka cluster that stores the snapshots.")
     kept: list[str] = Field(
         default_factory=list,
         description="Names of the snapshots, the newest last. Each name contains the snapshot's time in UTC.",
@@ -53,10 +53,10 @@ class SnapshotsStatus(Model):
     offsets_hash: str | None = Field(default=None, description="Hash of the offsets in the newest snapshot.")
     active_at: Timestamp | None = Field(
         default=None,
-        description="A time after which the group is known to have been active: it was created, or it had members and committed. If all its offsets vanish less than `offsets.retention.minutes` after this time, they can't have expired, so somebody has deleted the group.",
+        description="A time after which the group is known to have been active: it was created, or it had members and committed. If all its offsets disappear less than `offsets.retention.minutes` after this time, they can't have expired, so someone has deleted the group.",
     )
     last_loss: str | None = Field(
-        default=None, description="When offsets of the group last vanished, and what Sluice did."
+        default=None, description="When offsets of the group last disappeared, and what Sluice did."
     )
 
 

@@ -98,7 +98,7 @@ class KafkaSession:
         """The error as a message for the person: Kafka's refusals are about this session's user, not the operator."""
         if error.code == "TOPIC_AUTHORIZATION_FAILED" and self.expected_denial is not None:
             return self.expected_denial
-        what, found, _ = error.message.partition(": Sluice's own user lacks rights")
+        what, found, _ = error.message.partition(": Sluice's own user isn't authorized")
         if found and is_denied(error):
             return f"{self.identity} lacks the right for this request ({what}). Add the right to its ACLs"
         return error.message.replace("Sluice's own user", self.identity)

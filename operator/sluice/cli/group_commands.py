@@ -10,12 +10,17 @@ from sluice.cli.browse.options import OfCluster
 from sluice.cli.options import Context, ManifestOutput, Namespace, add_commands, parse_seconds
 
 JobName = Annotated[
-    str | None, typer.Option("--name", metavar="NAME", help="Name of the ReplayJob. Default: the group's and the time.")
+    str | None,
+    typer.Option(
+        "--name", metavar="NAME", help="Name of the ReplayJob. Default: a name made from the group's name and the time."
+    ),
 ]
-DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the plan, and change nothing.")]
+DryRun = Annotated[bool, typer.Option("--dry-run", help="Print the plan without changing anything.")]
 Repeats = Annotated[
     list[str] | None,
-    typer.Option(metavar="TOPIC", help="Deliver records again in this AtMostOnce topic; can be repeated."),
+    typer.Option(
+        metavar="TOPIC", help="Allow duplicates in this topic, which has delivery: AtMostOnce. Can be repeated."
+    ),
 ]
 
 
@@ -31,23 +36,35 @@ def rewind(
         str,
         typer.Option(
             metavar="POSITION",
-            help="A time (RFC 3339, or 2026-11-01 for 00:00 UTC), 6h or 7d (ago), Earliest, Latest, an offset, -N or"
-            " +N offsets from where the group is, snapshot:NAME, or snapshot:@TIME (where it was then).",
+            help="Where to move the group: a time (RFC 3339, or 2026-11-01 for 00:00 UTC), a duration before now (6h,"
+            " 7d), Earliest, Latest, an offset, -N or +N relative to the committed offset, snapshot:NAME, or"
+            " snapshot:@TIME (the group's offsets at that time).",
         ),
     ],
     topic: Annotated[
-        list[str] | None, typer.Option("--topic", metavar="TOPIC", help="Move only in this topic; can be repeated.")
+        list[str] | None,
+        typer.Option("--topic", metavar="TOPIC", help="Move only the offsets in this topic. Can be repeated."),
     ] = None,
-    only_back: Annotated[bool, typer.Option("--only-back", help="Move back only: skip no record.")] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Don't ask before unread records are skipped.")] = False,
+    only_back: Annotated[
+        bool, typer.Option("--only-back", help="Never move offsets forward, so that no record is skipped.")
+    ] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="Don't ask for confirmation before skipping unread records.")
+    ] = False,
     wait: Annotated[
         int,
         typer.Option(
-            parser=parse_seconds, metavar="DURATION", help="Time for you to stop the consumers: 10m, or seconds."
+            parser=parse_seconds,
+            metavar="DURATION",
+            help="How long to wait for the group's consumers to stop, as a duration (10m) or in seconds.",
         ),
     ] = 600,
     skip_expired: Annotated[
-        bool, typer.Option("--skip-expired", help="Go to the first record if Kafka has deleted a snapshot's position.")
+        bool,
+        typer.Option(
+            "--skip-expired",
+            help="If Kafka has deleted the record at a snapshot's offset, use the first remaining record.",
+        ),
     ] = False,
     allow_repeats_in: Repeats = None,
     dry_run: DryRun = False,
@@ -57,9 +74,10 @@ def rewind(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Move a group's offsets, so that it reads records again or skips them.
+    """Move a group's committed offsets, so that the group reads records again or skips them.
 
-    The group moves once its consumers have stopped; replay undo puts it back. Exit code 0 if it has moved.
+    The offsets are moved as soon as the group's consumers have stopped. To restore the previous offsets, run kubectl
+    sluice replay undo. Exits with code 0 if the offsets were moved.
     """
     from sluice.cli.group_replay import fill_in_rewind, run_group_replay
     from sluice.cli.replay.create import ReplayFlags
@@ -89,15 +107,23 @@ def redrive(
         list[str] | None,
         typer.Option(
             metavar="ORIGIN[=TARGET]",
-            help="A topic that dead letters came from, and another one to send them to; can be repeated. Default: the"
-            " group's topics.",
+            help="Send back the dead letters that came from ORIGIN, optionally to TARGET instead. Can be repeated."
+            " Default: the group's topics.",
         ),
     ] = None,
     accept_reordering: Annotated[
-        bool, typer.Option("--accept-reordering", help="Accept that old values come after newer ones in the topic.")
+        bool,
+        typer.Option(
+            "--accept-reordering", help="Accept that the records are written after newer records with the same key."
+        ),
     ] = False,
-    records_per_second: Annotated[int | None, typer.Option(min=1, help="Most records per second.")] = None,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Don't ask, even if some are sent a second time.")] = False,
+    records_per_second: Annotated[int | None, typer.Option(min=1, help="Maximum number of records per second.")] = None,
+    yes: Annotated[
+        bool,
+        typer.Option(
+            "--yes", "-y", help="Don't ask for confirmation, even if some dead letters would be sent a second time."
+        ),
+    ] = False,
     allow_repeats_in: Repeats = None,
     dry_run: DryRun = False,
     name: JobName = None,
@@ -107,7 +133,8 @@ def redrive(
 ) -> None:
     """Send a group's waiting dead letters back to the topics that they came from.
 
-    To send only some, use replay create --dead-letters-of. Exit code 0 if they were sent, or if none is waiting.
+    To send back only some of the dead letters, use kubectl sluice replay create --dead-letters-of. Exits with code 0
+    if the dead letters were sent, or if none are waiting.
     """
     from sluice.cli.group_replay import fill_in_redrive, run_group_replay
     from sluice.cli.replay.create import ReplayFlags

@@ -95,7 +95,10 @@ async def _find_group(kube: Kube, namespace: str, name: str, cluster: Key | None
     found = [group for group in found if cluster in (None, cluster_key(group.spec.cluster_ref, namespace))]
     found = [group for group in found if group.name == name] or found
     if len(found) > 1:
-        fail(f"group {name} has the ConsumerGroups {', '.join(group.name for group in found)}: name one of them")
+        fail(
+            f"several ConsumerGroups refer to group {name} ({', '.join(group.name for group in found)}): specify one"
+            " of them by name"
+        )
     return found[0] if found else None
 
 
@@ -124,7 +127,7 @@ def run_group_replay(
     if (why := _find_refusal(request, trial)) is not None:
         flags = [flag for field, flag in _FLAGS.items() if field in why]
         return print_failure(
-            f"nothing was changed: {why}" + "".join(f". The flag for that is {flag}" for flag in flags)
+            f"nothing was changed: {why}" + "".join(f". With this command, use {flag}" for flag in flags)
         )
     if not is_finished_dry_run(trial):
         typer.echo(f"there is no plan yet: {describe_after_phase(trial)}", err=True)
@@ -136,7 +139,7 @@ def run_group_replay(
             print_warnings(list_unsent_warnings(plan))
             return 0
         waiting = format_count(plan.offsets, "dead letter", "are")
-        typer.echo(f"up to {waiting} waiting in {dead_letter_topic}. To look first:", err=True)
+        typer.echo(f"up to {waiting} waiting in {dead_letter_topic}. To inspect them first, run:", err=True)
         for part in _list_tail_flags(plan):
             look = f"kubectl sluice topic tail {dead_letter_topic} {part} --cluster {request.cluster} {where}"
             typer.echo(f"  {look}", err=True)
@@ -153,7 +156,10 @@ def run_group_replay(
     try:
         return run_watch(request.name, namespace, context)
     except KeyboardInterrupt:
-        typer.echo(f"{request.name} goes on. To stop it: kubectl sluice replay cancel {request.name} {where}", err=True)
+        typer.echo(
+            f"{request.name} is still running. To stop it, run: kubectl sluice replay cancel {request.name} {where}",
+            err=True,
+        )
         raise
 
 

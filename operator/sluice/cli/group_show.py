@@ -47,8 +47,9 @@ _POLL_SECONDS: Final = 0.2
 _RECOVERY_SECONDS: Final = 1.0
 """Time to wait for a report although Ready says that the cluster is down: it may have recovered since."""
 _MAY_NOT_ASK: Final = (
-    "you need the right to patch the ConsumerGroup, because this command asks the operator by an annotation. It asks"
-    " Kafka instead if you can use a User that may describe the group"
+    "you need permission to patch the ConsumerGroup, because this command requests the lag from the operator through"
+    " an annotation. Alternatively, the command queries Kafka directly if you have access to a User that may describe"
+    " the group"
 )
 _NO_CLUSTER: Final = (
     Reason.CLUSTER_NOT_FOUND,
@@ -135,7 +136,7 @@ async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None, _na
     status = group.status.model_copy(update={"lag_report": None}) if missing else group.status
     print(format_output(status.manifest(), output) if output else _format_group(replace(group, status=status)))
     if missing:
-        typer.echo(f"the lag of each partition is missing: {missing}", err=True)
+        typer.echo(f"couldn't get the lag for each partition: {missing}", err=True)
     return 1 if missing else 0
 
 
@@ -189,8 +190,9 @@ async def _await_report(kube: Kube, before: ConsumerGroup) -> tuple[ConsumerGrou
             return group, cause
         if waited > ANSWER_SECONDS:
             return group, (
-                f"the operator didn't answer within {format_duration(ANSWER_SECONDS)}. The condition Ready says whether"
-                " it can read the group; if it can, the operator may not be running, or be an earlier release"
+                f"the operator didn't respond within {format_duration(ANSWER_SECONDS)}. Check the Ready condition to"
+                " see whether the operator can read the group. If it can, the operator may not be running, or may be"
+                " from an earlier release"
             )
         if REPORT_ANNOTATION not in group.annotations:  # another user's ``group show`` has removed it
             await annotate_resource(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
@@ -309,6 +311,6 @@ def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | No
         yield f"Dead letters:  {text}"
         waiting = report.records
     for number, taker in enumerate((status.redriven_by or ()) if status and waiting == 0 else ()):
-        yield f"{'' if number else 'Taken by:':<15}{taker}"
+        yield f"{'' if number else 'Redriven by:':<15}{taker}"
     for number, reason in enumerate((status and status.reasons) or ()):
         yield f"{'' if number else 'Reasons:':<15}{reason}"

@@ -51,18 +51,18 @@ async def request_snapshot(kube: Kube, group: ConsumerGroup, seconds: float) -> 
     group = await wait_for_resource(kube, group, is_taken, seconds, poll_seconds=_POLL_SECONDS)
     if (status := group.status.snapshots) is None or not is_taken(group):
         trouble = _failing_condition(group)
-        why = f"The ConsumerGroup says: {trouble.message}" if trouble else "Check that the operator runs"
+        why = (f"The ConsumerGroup reports: {trouble.message}") if trouble else ("Check that the operator is running")
         return print_failure(
-            f"{group.name}: no snapshot within {format_duration(seconds)}. The request stays, and Sluice keeps"
-            f" trying. {why}"
+            f"{group.name}: no snapshot was taken within {format_duration(seconds)}. The request remains active, and"
+            f" Sluice keeps trying. {why}"
         )
     if status.partitions_hash == partitions_hash(()):
         return print_failure(
             f"{group.name}: snapshot {status.requested} is empty, because group {group_id(group)} has no committed"
-            " offsets. If its consumers have committed some, they use another group id: set that in spec.groupId of a"
-            " new ConsumerGroup"
+            " offsets. If your consumers do commit offsets, they use a different group id: create a new ConsumerGroup"
+            " with that id in spec.groupId"
         )
-    typer.echo(f"{group.name}: its offsets are kept as snapshot:{status.requested}")
+    typer.echo(f"{group.name}: saved the group's offsets as snapshot:{status.requested}")
     return 0
 
 
@@ -72,7 +72,9 @@ async def print_snapshots(kube: Kube, group: ConsumerGroup, now: datetime, outpu
     try:
         names += _rewind_snapshots(group, await kube.list(API_VERSION, "ReplayJob", group.namespace))
     except ForbiddenError:
-        typer.echo("you may not list ReplayJobs, so the snapshots of Rewinds are left out", err=True)
+        typer.echo(
+            "you don't have permission to list ReplayJobs, so snapshots that Rewinds took aren't shown", err=True
+        )
     snapshots = sorted((snapshot_time(name), name) for name in set(names))
     if output is not None:
         rows = [
@@ -90,7 +92,7 @@ async def print_snapshots(kube: Kube, group: ConsumerGroup, now: datetime, outpu
         typer.echo(f"{group.name}: {NONE_OF_SHARE_GROUPS}", err=True)
     else:
         remedy = f"set spec.snapshots, or run kubectl sluice group snapshot {group.name} -n {group.namespace}"
-        typer.echo(f"{group.name} lists no snapshots" + ("" if group.spec.snapshots else f": {remedy}"), err=True)
+        typer.echo(f"{group.name} has no snapshots" + ("" if group.spec.snapshots else f": {remedy}"), err=True)
     if (trouble := _failing_condition(group)) is not None:
         typer.echo(f"warning: {trouble.message}", err=True)
     return 0
@@ -110,7 +112,9 @@ def _explain_refusal(group: ConsumerGroup) -> str | None:
     if group.spec.is_share:
         return NONE_OF_SHARE_GROUPS
     if group.paused:
-        return f"no snapshot is taken, because the ConsumerGroup is paused: remove its annotation {PAUSED_ANNOTATION}"
+        return (
+            f"Sluice can't take a snapshot while the ConsumerGroup is paused: remove its {PAUSED_ANNOTATION} annotation"
+        )
     trouble = _failing_condition(group)
     lasts = trouble is not None and trouble.type == ConditionType.SNAPSHOTS_TAKEN and trouble.reason == Reason.READ_ONLY
     return trouble.message if trouble and lasts else None

@@ -39,7 +39,9 @@ def run_strimzi(
     files = read_manifests(source, STRIMZI_KINDS)
     result = convert_strimzi(files.documents, cluster, namespace, strimzi_cluster, home)
     if not (result.manifests or result.left_out or result.skipped):
-        nothing = f"found nothing to convert: {'the input' if source == '-' else source} has no KafkaTopic or KafkaUser"
+        nothing = (
+            f"found nothing to convert: {'the input' if source == '-' else source} contains no KafkaTopic or KafkaUser"
+        )
         causes = files.unread or [", only ".join([nothing, *result.ignored])]
         return print_failure("\n".join([*causes, *files.notes]))
     result.left_out[:0] = files.unread
@@ -81,7 +83,7 @@ def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
     }
     if there := [str(file) for file in files if file.exists()]:
         raise FileExistsError(
-            f"{name_items('file', there, 'exist')} already. Name another folder, or delete what is there"
+            f"{name_items('file', there, 'exist')} already. Choose a different directory, or delete the existing files"
         )
     folder.mkdir(parents=True, exist_ok=True)
     for file, text in files.items():
@@ -94,10 +96,10 @@ def import_report_lines(result: Conversion, where: str) -> list[str]:
     lines = [f"written{where}: " + ", ".join(f"{count} {KINDS[kind].plural}" for kind, count in counts)]
     for title, entries in (
         ("not written", result.left_out),
-        ("written for the cluster's namespace, though a tenant has the name", result.of_tenants),
-        ("differs in its manifest", result.notes),
-        ("declared by no object, and left as it is", result.undeclared),
-        ("needs no new object", result.skipped),
+        ("written for the cluster's namespace, although the name belongs to a tenant", result.of_tenants),
+        ("written with differences", result.notes),
+        ("left unchanged in Kafka, without a manifest", result.undeclared),
+        ("skipped, because no new object is needed", result.skipped),
         ("ignored", result.ignored),
     ):
         if entries:

@@ -41,8 +41,8 @@ async def request_inventory(kube: Kube, cluster: Cluster, scope: str = "") -> In
         ready = find_condition(cluster, ConditionType.READY)
         message = ready.message if ready else "it has no status yet"
         fail(
-            f"the operator didn't answer within {format_duration(ANSWER_SECONDS)}: it may not be running, or be an "
-            f"earlier release. Condition Ready of {cluster.name}: {message}"
+            f"the operator didn't respond within {format_duration(ANSWER_SECONDS)}. It may not be running, or may be"
+            f" from an earlier release. The Ready condition of {cluster.name} reports: {message}"
         )
     if (error := (answer.get("data") or {}).get(ERROR_KEY)) is not None:
         fail(f"{cluster.name} can't be read: {error}")

@@ -76,7 +76,7 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
             with suppress(OSError, ValueError):  # its note says that it isn't used
                 found.patched_kinds[file] = set(re.findall(r"\bkind\W+(\w+)", decode_text(file.read_bytes())))
             found.notes.append(
-                f"{file} isn't applied. For its patches and namespace, {verb} kubectl kustomize's output"
+                f"{file} isn't applied. To include its patches and namespace, {verb} the output of kubectl kustomize"
             )
             continue
         try:
@@ -86,7 +86,7 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
                 continue
             if is_folder and (file.suffix if to_check else file.suffix.lower()) not in _SUFFIXES:
                 found.notes.append(
-                    f"{file} is skipped, since its name ends with {file.suffix}. If it is a template, {verb} its"
+                    f"{file} is skipped, because its name ends with {file.suffix}. If it is a template, {verb} its"
                     " rendered output"
                 )
             elif to_check:
@@ -124,7 +124,7 @@ def _list_files(folder: Path, found: ManifestFiles, verb: str, *, with_hidden: b
         folders[:] = sorted(name for name in folders if not name.startswith("."))
         links = (path for name in folders if (path := Path(parent, name)).is_symlink())
         found.notes += [
-            f"{link} is skipped, since it is a link to a folder. {verb.title()} it separately" for link in links
+            f"{link} is skipped, because it is a link to a directory. {verb.title()} it separately" for link in links
         ]
         paths = (Path(parent, name) for name in names)
         files += (path for path in paths if not path.name.startswith(".") or (with_hidden and path.suffix in _SUFFIXES))
@@ -153,7 +153,7 @@ def _parse(text: str, kinds: Collection[str]) -> list[Any]:
         if "{{" in text:
             raise ValueError(f"{_TEMPLATE}. {RENDER_FIRST}") from None
         mark, problem = getattr(error, "problem_mark", None), getattr(error, "problem", None)
-        where = f"line {mark.line + 1} isn't YAML: {problem}" if mark else " ".join(str(error).split())
+        where = (f"line {mark.line + 1} isn't valid YAML: {problem}") if mark else " ".join(str(error).split())
         raise ValueError(where) from None
 
 

@@ -128,8 +128,8 @@ def _check_policy(kept: InternalTopicState) -> None:
     if (policy := kept.config.get(CLEANUP_POLICY, "")) != "compact":
         raise KafkaRefusedError(
             Reason.KAFKA_REFUSED,
-            f"topic {TOPIC} has {CLEANUP_POLICY}={policy}, so Kafka may delete snapshots that Sluice keeps: set"
-            f" {CLEANUP_POLICY}=compact",
+            f"topic {TOPIC} has {CLEANUP_POLICY}={policy}, so Kafka may delete snapshots that Sluice still needs: set"
+            f" {CLEANUP_POLICY}=compact on the topic",
         )
 
 

@@ -32,7 +32,7 @@ class FencingResult(Enum):
     """Outcome of a request to fence a registration."""
 
     FENCED = "fenced"
-    NOT_ACTIVE = "another controller decides, or none yet"
+    NOT_ACTIVE = "this controller isn't the active controller"
     LATE = "the broker has registered again since then, or is no longer registered"
 
 
@@ -144,7 +144,7 @@ class ControllerClient:
 
     async def _exchange(self, request: ApiMessage) -> Any:
         if self._unanswered:  # a late response would be mistaken for the response to this request
-            raise KafkaUnreachableError(f"{self.address}: an earlier request has no answer")
+            raise KafkaUnreachableError(f"{self.address}: an earlier request is still waiting for its response")
         self._fence()
         self._on_request(request.name.removesuffix("Request"))
         request.with_header(0, CLIENT_ID)
@@ -154,12 +154,14 @@ class ControllerClient:
                 self._writer.write(request.encode(version=_VERSION, header=True, framed=True))
                 size = int.from_bytes(await self._reader.readexactly(4), "big")
                 if size > _LONGEST_ANSWER:
-                    raise KafkaUnreachableError(f"{self.address}: an answer of {size} bytes is not Kafka's")
+                    raise KafkaUnreachableError(
+                        f"{self.address}: a response of {size} bytes is too large to be from Kafka"
+                    )
                 data = await self._reader.readexactly(size)
         except TimeoutError as error:
             raise KafkaUnreachableError(f"{self.address}: no answer within {ANSWER_SECONDS:g} s") from error
         except (OSError, EOFError) as error:
-            raise KafkaUnreachableError(f"{self.address}: {str(error) or 'hung up'}") from error
+            raise KafkaUnreachableError(f"{self.address}: {str(error) or 'the connection was closed'}") from error
         self._unanswered = False
         return request.header.get_response_class().decode(data, header=True)
 

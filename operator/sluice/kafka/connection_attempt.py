@@ -41,7 +41,7 @@ class ConnectionAttempt(Generic[T]):
         except asyncio.CancelledError:
             caller = asyncio.current_task()
             if task.cancelled() and caller is not None and not caller.cancelling():
-                raise KafkaUnreachableError("the connection was closed before it was made") from None
+                raise KafkaUnreachableError("the connection was closed before it was established") from None
             raise
 
     async def stop(self) -> None:

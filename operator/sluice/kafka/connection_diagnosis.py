@@ -13,7 +13,7 @@ from sluice.kafka.wire.connection import Connection
 
 DIAGNOSIS_SECONDS: Final = 3.0
 """For a connection or a handshake. A login has the time that `Connection.open` gives it."""
-_LATE: Final = "accepts the connection now, but didn't answer in time before"
+_LATE: Final = "accepts the connection now, but the previous attempt timed out"
 _OF_LOGINS: Final = (NOT_ACCEPTED, "UNSUPPORTED_SASL_MECHANISM", "ILLEGAL_SASL_STATE")
 _UNKNOWN_ISSUER: Final = (2, 18, 19, 20, 21)
 """OpenSSL's codes for a certificate that no trusted CA has signed."""
@@ -77,21 +77,21 @@ def _describe(error: Exception) -> str:
 
 def _describe_tls_failure(error: Exception) -> str:
     if isinstance(error, ssl.SSLCertVerificationError):
-        remedy = ": for an external cluster, name its CA in spec.external.tls.caSecretRef"
+        remedy = ": for an external cluster, specify its CA in spec.external.tls.caSecretRef"
         detail = f"certificate verify failed ({error.verify_message.rstrip('.')})"
         return detail + remedy if error.verify_code in _UNKNOWN_ISSUER else detail
     if isinstance(error, ssl.SSLError) and "ALERT" in (error.reason or ""):
-        return f"refuses the TLS handshake ({error.reason}): perhaps it expects another client certificate"
-    return f"accepts the connection, but no TLS handshake ({_describe(error)}): perhaps this port has no TLS"
+        return f"rejects the TLS handshake ({error.reason}): it may expect a different client certificate"
+    return f"accepts the connection, but the TLS handshake fails ({_describe(error)}): this port may not use TLS"
 
 
 def _explain_silence(settings: ConnectionSettings) -> str:
     """Likely reason that a server accepts a connection and then stops (brokers hang up on unknown clients)."""
     closes = "accepts the connection, but then closes it: perhaps"
     if settings.sasl_mechanism == OAUTHBEARER:
-        return f"{closes} it refuses the token, or this port takes none"
+        return f"{closes} it rejects the token, or this port doesn't accept tokens"
     if settings.sasl_mechanism:
-        return f"{closes} it refuses the credentials, or this port takes no password"
+        return f"{closes} it rejects the credentials, or this port doesn't accept passwords"
     if settings.cert_pem:
-        return f"{closes} it refuses the client certificate"
-    return "accepts the connection, but then doesn't answer as Kafka: perhaps it expects TLS or credentials"
+        return f"{closes} it rejects the client certificate"
+    return "accepts the connection, but doesn't respond like a Kafka broker: perhaps it expects TLS or credentials"

@@ -81,36 +81,37 @@ class ResultsByKey(Generic[K, V]):
 
 
 ADVICE: Final[dict[str, str]] = {
-    "INVALID_TOPIC": "Kafka doesn't accept this topic name; choose another",
-    "TOPIC_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this topic; grant them with an ACL",
-    "GROUP_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this group; grant them with an ACL",
-    "CLUSTER_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on the cluster; grant them with an ACL",
-    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this transactional id; grant Describe"
-    " and Write with an ACL",
-    "INVALID_PARTITIONS": "this number of partitions isn't possible",
-    "INVALID_REPLICATION_FACTOR": "this number of replicas isn't possible; lower it or add brokers",
-    "INVALID_REPLICATION_ASSIGNMENT": "replicas can't be placed this way",
-    "INVALID_CONFIG": "a configuration value isn't accepted; correct it",
+    "INVALID_TOPIC": "Kafka doesn't accept this topic name; choose a different one",
+    "TOPIC_AUTHORIZATION_FAILED": "Sluice's own user isn't authorized for this topic; grant it the required ACLs",
+    "GROUP_AUTHORIZATION_FAILED": "Sluice's own user isn't authorized for this group; grant it the required ACLs",
+    "CLUSTER_AUTHORIZATION_FAILED": "Sluice's own user isn't authorized for this operation on the cluster; grant it"
+    " the required ACLs",
+    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": "Sluice's own user isn't authorized for this transactional id; grant it"
+    " the Describe and Write ACLs",
+    "INVALID_PARTITIONS": "Kafka doesn't accept this number of partitions",
+    "INVALID_REPLICATION_FACTOR": "Kafka doesn't accept this number of replicas; lower it or add brokers",
+    "INVALID_REPLICATION_ASSIGNMENT": "Kafka doesn't accept this replica assignment",
+    "INVALID_CONFIG": "Kafka doesn't accept a configuration value; correct it",
     "INVALID_REQUEST": "Kafka doesn't accept this request",
-    "POLICY_VIOLATION": "a policy of the cluster forbids it; ask the cluster's operators",
-    "SECURITY_DISABLED": "the cluster has no authorizer, so there are no ACLs to set; remove them from the User"
-    " or configure an authorizer",
-    "UNSUPPORTED_SASL_MECHANISM": "the cluster doesn't offer this SASL mechanism",
-    "ILLEGAL_SASL_STATE": "the listener and the credentials don't fit together",
+    "POLICY_VIOLATION": "a policy of the Kafka cluster forbids this request; contact the cluster's administrators",
+    "SECURITY_DISABLED": "the cluster has no authorizer, so ACLs can't be set; remove them from the User or configure"
+    " an authorizer",
+    "UNSUPPORTED_SASL_MECHANISM": "the cluster doesn't support this SASL mechanism",
+    "ILLEGAL_SASL_STATE": "the authentication method doesn't match the listener",
     "TOPIC_DELETION_DISABLED": "the brokers have delete.topic.enable=false; change that or use deletionPolicy: Retain",
-    "UNSUPPORTED_VERSION": "this version of Kafka doesn't know the request",
-    "UNACCEPTABLE_CREDENTIAL": "the credential isn't accepted",
-    "INVALID_GROUP_ID": "Kafka doesn't accept this group id; choose another",
+    "UNSUPPORTED_VERSION": "this version of Kafka doesn't support the request",
+    "UNACCEPTABLE_CREDENTIAL": "Kafka doesn't accept the credential",
+    "INVALID_GROUP_ID": "Kafka doesn't accept this group id; choose a different one",
     "NON_EMPTY_GROUP": "the group has active members; stop them first",
     "UNKNOWN_MEMBER_ID": "the group has active members; stop them first",
     "GROUP_SUBSCRIBED_TO_TOPIC": "the group has active members on this topic; stop them first",
     "INVALID_PRINCIPAL_TYPE": "Kafka doesn't accept this kind of principal",
-    "DELEGATION_TOKEN_AUTHORIZATION_FAILED": "Sluice's own user lacks rights",
-    "UNKNOWN_CONTROLLER_ID": "Kafka doesn't know this controller",
+    "DELEGATION_TOKEN_AUTHORIZATION_FAILED": "Sluice's own user isn't authorized for this request",
+    "UNKNOWN_CONTROLLER_ID": "this controller isn't registered in Kafka",
     "INVALID_UPDATE_VERSION": "not every node supports this feature level",
-    "FEATURE_UPDATE_FAILED": "Kafka refuses this feature level",
-    "RESOURCE_NOT_FOUND": "Kafka doesn't know it",
-    "INVALID_COMMIT_OFFSET_SIZE": "Kafka doesn't take so many positions at once; move them in parts",
+    "FEATURE_UPDATE_FAILED": "Kafka rejected this feature level",
+    "RESOURCE_NOT_FOUND": "it doesn't exist in Kafka",
+    "INVALID_COMMIT_OFFSET_SIZE": "Kafka can't commit this many offsets in one request; move fewer offsets at a time",
     "GROUP_ID_NOT_FOUND": "the group doesn't exist",
 }
 """Errors that trying again can't cure, by Kafka's name, each with what is wrong and what to do.
@@ -120,7 +121,9 @@ Every other code counts as transient: a leader is moving, a coordinator is loadi
 TOPIC_OR_GROUP_DENIED: Final = ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED")
 NOT_ACCEPTED: Final = "SASL_AUTHENTICATION_FAILED"
 """Counts as transient: the credentials may be right, and not have reached the broker yet."""
-NOT_ACCEPTED_ADVICE: Final = "the credentials are not accepted; correct the Secret, or the user in Kafka"
+NOT_ACCEPTED_ADVICE: Final = (
+    "the credentials are not accepted; correct them in the Secret, or correct the user in Kafka"
+)
 
 NOT_OFFERED: Final = "UNSUPPORTED_VERSION"
 """The code of a request that this Kafka doesn't have, or only in another version."""
@@ -148,13 +151,13 @@ def error_from_code(code: int, what: str, detail: str | None = None) -> KafkaErr
     """The error for a response's ``code``; ``what`` names the thing ("topic orders"), ``detail`` is Kafka's text."""
     name = code_name(code)
     detail = _NOT_AUTHORIZED.sub("", _NEEDS.sub(r"the request needs \1 permission", detail or ""))
-    suffix = f" Kafka says: {detail.rstrip('.')}." if detail else ""
+    suffix = (f" Kafka's message: {detail.rstrip('.')}.") if detail else ""
     advice = ADVICE.get(name)
     if advice is not None:
         return KafkaRefusedError(Reason.KAFKA_REFUSED, f"{what}: {advice} ({name}).{suffix}", code=name)
     if name == NOT_ACCEPTED:
         return KafkaUnreachableError(f"{what}: {NOT_ACCEPTED_ADVICE} ({name}).{suffix}", code=name)
-    return KafkaUnreachableError(f"{what}: Kafka answered {name}.{suffix}", code=name)
+    return KafkaUnreachableError(f"{what}: Kafka returned {name}.{suffix}", code=name)
 
 
 def error_of(code: int, what: str, detail: str | None = None) -> KafkaError | None:
@@ -179,14 +182,15 @@ def classify_error(error: BaseException, what: str) -> KafkaError:
     if isinstance(error, client_errors.IncompatibleBrokerVersion):
         return KafkaRefusedError(
             Reason.KAFKA_REFUSED,
-            f"{what}: this version of Kafka doesn't know the request ({error}).",
+            f"{what}: this version of Kafka doesn't support the request ({error}).",
             code=NOT_OFFERED,
         )
     if isinstance(error, client_errors.BrokerResponseError) and error.errno is not None:
         return error_from_code(error.errno, what, ", ".join(map(str, error.args)) or None)
     if isinstance(error, ThrottledError):
         return KafkaUnreachableError(
-            f"{what}: throttled by a quota: brokers take no request from Sluice's user for a while; raise its quota",
+            f"{what}: Sluice's Kafka user is throttled by a quota, so the brokers temporarily don't accept its"
+            " requests; increase the quota",
             code="THROTTLING_QUOTA_EXCEEDED",
         )
     if isinstance(error, client_errors.NodeNotReadyError):

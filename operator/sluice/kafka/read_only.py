@@ -63,8 +63,8 @@ def require_permitted(settings: ConnectionSettings, api_key: int, what: str) -> 
     if settings.read_only and api_key not in READS:
         raise KafkaRefusedError(
             Reason.READ_ONLY,
-            f"{what}: refused, because spec.external.readOnly of this Kafka's MessagingCluster is true. To allow"
-            " changes, set it to false",
+            f"{what}: Sluice didn't send the request, because the MessagingCluster has spec.external.readOnly: true."
+            " To allow changes, set it to false",
             code=CODE,
         )
 
@@ -87,7 +87,8 @@ async def find_coordinator_error(channel: RequestChannel, kind: CoordinatorType)
         if (await channel.read(ListGroupsRequest(), "groups", node=broker)).groups:
             return None
     return KafkaUnreachableError(
-        f"this Kafka shows no topic {name} yet. Sluice doesn't look for a coordinator, since that would create the"
-        " topic, and spec.external.readOnly is true. Kafka creates the topic when the first client needs it",
+        f"topic {name} doesn't exist in this Kafka cluster yet. Sluice doesn't look up a coordinator, because the"
+        " lookup would create the topic and spec.external.readOnly is true. Kafka creates the topic when the first"
+        " client needs it",
         code=CODE,
     )

@@ -29,7 +29,7 @@ class MissingRightError(DeniedError):
     """A right is missing. ``what`` names the request, and ``error_code`` is Kafka's."""
 
     def __init__(self, what: str, error_code: int) -> None:
-        super().__init__(f"{what}: a right is missing ({code_name(error_code)})")
+        super().__init__(f"{what}: a required ACL is missing ({code_name(error_code)})")
         self.what = what
         self.error_code = error_code
 

@@ -78,8 +78,10 @@ class Position:
         if self.owner == owner:
             return
         if self.owner is not None and (owner is None or self.owner.epoch > owner.epoch):
-            raise FencedError(f"partitions were reassigned, and another worker copies {place} now: this worker stops")
-        raise DoubtError(f"the position of {place} isn't handed over to this worker yet")
+            raise FencedError(
+                f"partitions were reassigned, and another worker now copies {place}, so this worker is stopping"
+            )
+        raise DoubtError(f"the position of {place} hasn't been handed over to this worker yet")
 
     @classmethod
     def committed(cls, offset: int, metadata: str | None, leader_epoch: int = UNKNOWN) -> Position:
@@ -110,10 +112,11 @@ class ShardTransactions(Transactions):
         missing = [str(place) for place in wanted if place not in positions]
         if missing:
             raise PositionLostError(
-                f"group {self.group} has no committed position of this replay for "
-                f"{', '.join(missing[:5])}{f' and {len(missing) - 5} more' if len(missing) > 5 else ''}: it "
-                "expired, or somebody reset the group. Starting again could copy records twice; find out which "
-                "records the target has, and create a ReplayJob of another name that begins after them"
+                f"group {self.group} has no committed position of this replay for"
+                f" {', '.join(missing[:5])}{f' and {len(missing) - 5} more' if len(missing) > 5 else ''}. Either the"
+                " position expired, or someone reset the group. Starting again could copy records twice, so find out"
+                " which records the target already contains, and create a ReplayJob with a different name that starts"
+                " after them"
             )
         return positions
 

@@ -21,7 +21,7 @@ ADDRESS: Final = re.compile(r"(\[[^\[\]]+\]|[^:\[\]\s]+)(:(?P<port>[0-9]{1,5}))?
 DEFAULT_PORT: Final = 9092
 """Port that client libraries use for an address without one."""
 _REFUSAL_ADVICE: Final = (
-    "the token is not accepted; check that brokers trust its issuer and audience, and that its identity may connect"
+    "the token is not accepted; check that the brokers trust its issuer and audience, and that its identity may connect"
 )
 BrokerRoute = Callable[[str, int, "ConnectionSettings"], Awaitable[socket.socket]]
 """A way to a broker whose host and port can't be reached directly: a non-blocking connection, or ``OSError``.
@@ -78,8 +78,8 @@ class ConnectionSettings:
                 _load_key(context, self.cert_pem, self.key_pem)
         except (ssl.SSLError, ValueError) as error:
             raise KafkaUnreachableError(
-                f"the CA, certificate or key can't be used: {error}. Check that each Secret or file has a whole one,"
-                " in PEM"
+                f"the CA, certificate or key can't be used: {error}. Check that each Secret or file contains a"
+                " complete certificate or key in PEM format"
             ) from error
         return context
 
@@ -151,7 +151,7 @@ def _address(server: str) -> str:
         meant = [part.strip().rpartition("://")[2] for part in server.split(",") if part.strip()]
         remedy = f"write [{', '.join(meant)}]" if meant not in ([], [server]) else "correct it"
         raise KafkaRefusedError(
-            Reason.INVALID_SPEC, f"{server!r} isn't the address of one broker, as host:port: {remedy}"
+            Reason.INVALID_SPEC, f"{server!r} isn't a single broker address in the form host:port: {remedy}"
         )
     return server
 

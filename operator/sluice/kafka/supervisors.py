@@ -67,7 +67,7 @@ class SupervisorClient:
                 for folder in answer
             ]
         except (KeyError, TypeError, ValueError) as error:
-            raise SupervisorError("its answer isn't a list of folders") from error
+            raise SupervisorError("its response isn't a list of directories") from error
 
     async def delete_stray_folders(self, host: str, settings: ConnectionSettings, names: Sequence[str]) -> list[str]:
         """As `Supervisors.delete_stray_folders`."""
@@ -86,15 +86,15 @@ class SupervisorClient:
         except HttpRequestError as error:
             raise _explain(error) from error
         except ResponseTooLargeError as error:
-            raise SupervisorError(f"its answer has more than {error.limit}") from error
+            raise SupervisorError(f"its response is larger than {error.limit}") from error
         if status != 200:
             raise SupervisorError(body.decode(errors="replace").strip()[:_QUOTED])
         try:
             answer = json.loads(body)
         except ValueError as error:
-            raise SupervisorError("its answer isn't JSON") from error
+            raise SupervisorError("its response isn't JSON") from error
         if not isinstance(answer, list):
-            raise SupervisorError("its answer isn't a list")
+            raise SupervisorError("its response isn't a list")
         return answer
 
 
@@ -105,11 +105,15 @@ def _explain(error: HttpRequestError) -> SupervisorError:
         return SupervisorError(f"the certificate at {port} isn't trusted")
     if error.failure is HttpFailure.PORT_CLOSED:
         return NoSupervisorError(
-            f"nothing listens at {port}. Broker images before Sluice 0.4.0 lack this port: to restart the nodes with"
-            " the present image, run kubectl sluice upgrade roll"
+            f"nothing is listening on {port}. Broker images from before Sluice 0.4.0 don't have this port. To restart"
+            " the nodes with the current image, run kubectl sluice upgrade roll"
         )
     if error.failure in (HttpFailure.UNREACHABLE, HttpFailure.CONNECT_TIMEOUT, HttpFailure.TLS):
-        return SupervisorError(f"{port} can't be reached. Check that the pod runs, and that NetworkPolicies allow it")
+        return SupervisorError(
+            f"{port} can't be reached. Check that the pod is running, and that NetworkPolicies allow the connection"
+        )
     if error.failure is HttpFailure.TIMEOUT:
-        return SupervisorError(f"its supervisor didn't answer within {_SECONDS:g} s")
-    return SupervisorError(f"{port} closed the connection. The broker's log says if it refused the operator")
+        return SupervisorError(f"its supervisor didn't respond within {_SECONDS:g} s")
+    return SupervisorError(
+        f"{port} closed the connection. Check the broker's log to see whether it rejected the operator"
+    )

@@ -87,12 +87,12 @@ _FOR_RULES: Final = (
 )
 _USEFUL: Final[Mapping[Capability, Mapping[str, Sequence[CapabilityTrial | FeatureNeeds]]]] = {
     Capability.TOPICS: {
-        "a Topic can't have config or retention": (READING_SETTINGS,),
-        "Sluice can't tell that a topic was created again": (
+        "Topic objects can't set config or retention": (READING_SETTINGS,),
+        "Sluice can't detect that a topic was deleted and created again": (
             FeatureNeeds("topic ids", {"Metadata": 10}, topic_ids=True),
         ),
     },
-    Capability.TOPIC_CHANGES: {"Kafka refuses some settings": (CapabilityTrial.CHANGE_SETTINGS,)},
+    Capability.TOPIC_CHANGES: {"Kafka rejects some settings": (CapabilityTrial.CHANGE_SETTINGS,)},
     Capability.HOLDS: {"clients can still delete held records": (*_FOR_RULES, CapabilityTrial.ALTER_CLUSTER_SETTINGS)},
     Capability.DELETION_WINDOWS: {"producers aren't stopped": _FOR_RULES},
     Capability.ERASURES: {
@@ -108,7 +108,7 @@ _USEFUL: Final[Mapping[Capability, Mapping[str, Sequence[CapabilityTrial | Featu
 }
 """Consequences for a feature that still works, each with its possible causes."""
 _ONLY_READING: Final = (Capability.LAG, Capability.IMPORT)
-_READ_ONLY: Final = "spec.external.readOnly is true, so Sluice tries no change"
+_READ_ONLY: Final = "spec.external.readOnly is true, so Sluice doesn't check features that change Kafka"
 
 
 def assess_capabilities(survey: KafkaSurvey) -> list[CapabilityStatus]:
@@ -145,4 +145,4 @@ def explain_ignored_acls(cluster: Cluster) -> str:
     login = cluster.spec.external.authentication if cluster.spec.external else None
     if login is None or login.type is not ExternalAuthenticationType.AWS_MSK_IAM:
         return ""
-    return "MSK applies no ACLs to clients that log in by IAM"
+    return "MSK doesn't apply ACLs to clients that authenticate with IAM"

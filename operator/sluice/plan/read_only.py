@@ -32,7 +32,7 @@ def describe_external_cluster(cluster: Cluster, brokers: int) -> str:
     """The ``Ready`` message of a healthy external cluster."""
     message = format_count(brokers, "broker", "answer")
     if is_read_only(cluster):
-        message += ". Sluice changes nothing in this Kafka, because it is read-only"
+        message += ". The cluster is read-only, so Sluice doesn't change anything in it"
     return message
 
 
@@ -41,8 +41,8 @@ def describe_pending_changes(changes: Sequence[str]) -> str:
     more = len(changes) - _NAMED
     listed = "; ".join(changes[:_NAMED]) + (f"; and {more} more" if more > 0 else "")
     return (
-        f"Sluice would {listed}. Nothing was changed in Kafka, because its MessagingCluster has "
-        "spec.external.readOnly: true. To apply the changes, set it to false"
+        f"Sluice would {listed}. Nothing was changed in Kafka, because the MessagingCluster has"
+        " spec.external.readOnly: true. To apply the changes, set it to false"
     )
 
 

@@ -46,21 +46,21 @@ OWN_TOPICS: Final = FeatureNeeds(
 )
 """The needs of the ledger, the audit log and snapshots."""
 _JOURNAL: Final = OWN_TOPICS.requests
-READING_SETTINGS: Final = FeatureNeeds("settings of topics", {"DescribeConfigs": 1})
+READING_SETTINGS: Final = FeatureNeeds("topic settings", {"DescribeConfigs": 1})
 REPLAY_SOURCES: Final = FeatureNeeds("replays", {"Fetch": 13, "ListOffsets": 2, "DescribeConfigs": 1}, topic_ids=True)
 """The needs of a replay's source cluster, if the target is another one."""
 NEEDS: Final = {
     Capability.TOPICS: FeatureNeeds("new topics", {"CreateTopics": 0}),
-    Capability.TOPIC_CHANGES: FeatureNeeds("changes of a topic's config", _SETTINGS),
-    Capability.REPLICA_CHANGES: FeatureNeeds("changes of a topic's replicas", {"AlterPartitionReassignments": 0}),
+    Capability.TOPIC_CHANGES: FeatureNeeds("changes to a topic's config", _SETTINGS),
+    Capability.REPLICA_CHANGES: FeatureNeeds("changes to a topic's replicas", {"AlterPartitionReassignments": 0}),
     Capability.ACLS: FeatureNeeds("ACLs", {"DescribeAcls": 0, "CreateAcls": 0, "DeleteAcls": 0}),
     Capability.PASSWORDS: FeatureNeeds(
         "passwords", {"DescribeUserScramCredentials": 0, "AlterUserScramCredentials": 0}
     ),
     Capability.QUOTAS: FeatureNeeds("quotas", _QUOTAS),
-    Capability.LAG: FeatureNeeds("measurements of lag", _OFFSETS),
-    Capability.SNAPSHOTS: FeatureNeeds("snapshots of groups", {**_JOURNAL, **_OFFSETS}, topic_ids=True),
-    Capability.BACKPRESSURE: FeatureNeeds("limits by backpressure", {**_OFFSETS, **_QUOTAS, "DescribeLogDirs": 0}),
+    Capability.LAG: FeatureNeeds("lag measurements", _OFFSETS),
+    Capability.SNAPSHOTS: FeatureNeeds("offset snapshots", {**_JOURNAL, **_OFFSETS}, topic_ids=True),
+    Capability.BACKPRESSURE: FeatureNeeds("backpressure limits", {**_OFFSETS, **_QUOTAS, "DescribeLogDirs": 0}),
     Capability.REPLAYS: FeatureNeeds("replays", {**_JOURNAL, **_OFFSETS, **_TRANSACTIONS}, topic_ids=True),
     Capability.REWINDS: FeatureNeeds("Rewinds", {**_JOURNAL, **_OFFSETS, "OffsetCommit": 0}, topic_ids=True),
     Capability.HOLDS: FeatureNeeds("RetentionHolds", {**_JOURNAL, **_SETTINGS}, topic_ids=True),
@@ -73,7 +73,7 @@ NEEDS: Final = {
 def find_lack(needs: FeatureNeeds, offer: KafkaOffer) -> str | None:
     """The reason that a feature can't work with this Kafka, with the remedy; None if it has all that is needed."""
     if absent := [name for name in needs.requests if name not in offer.versions]:
-        return f"{needs.subject} need the {name_items('request', absent)}, which this Kafka doesn't offer"
+        return f"{needs.subject} need the {name_items('request', absent)}, which this Kafka cluster doesn't support"
     for name, lowest in needs.requests.items():
         if offer.versions[name] < lowest:
             return (
@@ -83,7 +83,7 @@ def find_lack(needs: FeatureNeeds, offer: KafkaOffer) -> str | None:
             )
     if needs.topic_ids and offer.topic_without_id is not None:
         return (
-            f"topic {offer.topic_without_id} has no id, and {needs.subject} need ids: raise the brokers'"
+            f"topic {offer.topic_without_id} has no id, but {needs.subject} need topic ids: raise the brokers'"
             " inter.broker.protocol.version to 2.8 or later"
         )
     return None

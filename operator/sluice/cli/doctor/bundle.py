@@ -86,8 +86,8 @@ class SupportBundle:
             secrets += await self._collector.list_kind("v1", "Secret", namespace)
         if "Secret" in self._collector.hidden:
             self._missing.append(
-                f"Secrets could not be read ({self._collector.hidden['Secret']}), so their values were removed only "
-                "where a name suggests a secret. Check the archive before you pass it on."
+                f"Secrets could not be read ({self._collector.hidden['Secret']}), so their values were removed only"
+                " where a name suggests a secret. Check the bundle before you share it."
             )
         self._redactor = Redactor(secrets)
 
@@ -167,19 +167,19 @@ class SupportBundle:
     def _readme(self) -> str:
         hidden = [f"{kind} objects: {why}" for kind, why in self._collector.hidden.items() if kind != "Secret"]
         lines = [
-            f"What `kubectl sluice doctor` found of {self._facts.key}.",
+            f"Support bundle for {self._facts.key}, written by `kubectl sluice doctor`.",
             "Secrets are listed with their names and keys; their values were removed everywhere.",
             "",
-            "findings.txt, findings.json  what is wrong, since when, what it blocks, the next command",
-            "versions.yaml                what runs",
-            "objects/                     by namespace and kind",
-            "events/                      by namespace",
-            f"logs/                        of each container, now and before its last restart: {LINES} lines at most",
-            "metrics/                     of the operator",
+            "findings.txt, findings.json  each problem, when it started, what it blocks, and the command to run next",
+            "versions.yaml                versions of the client, Kubernetes, Kafka and the images",
+            "objects/                     Kubernetes objects, by namespace and kind",
+            "events/                      Kubernetes Events, by namespace",
+            f"logs/                        each container's current and previous log, up to {LINES} lines each",
+            "metrics/                     the operator's metrics",
         ]
         absent = [*self._missing, *hidden]
         return "\n".join(
-            [*lines, "", "Not in it:" if absent else "Nothing is missing.", *(f"- {line}" for line in absent), ""]
+            [*lines, "", "Not included:" if absent else "Nothing is missing.", *(f"- {line}" for line in absent), ""]
         )
 
     def _add(self, name: str, text: str) -> None:
@@ -194,7 +194,7 @@ def write_bundle(path: Path, files: Mapping[str, str], now: datetime) -> None:
         OSError: the archive can't be written.
     """
     if path.exists():
-        raise FileExistsError(f"{path} is there already")
+        raise FileExistsError(f"{path} already exists")
     draft = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)

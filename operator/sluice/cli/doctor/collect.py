@@ -98,7 +98,7 @@ class DoctorCollector:
             try:
                 bodies = await self._kube.list(API_VERSION, kind)
             except ForbiddenError as error:
-                self.hidden[kind] = f"other namespaces than {self._key.namespace}: {_describe_error(error)}"
+                self.hidden[kind] = f"namespaces other than {self._key.namespace}: {_describe_error(error)}"
                 bodies = await self.list_kind(API_VERSION, kind, self._key.namespace)
             except NotFoundError as error:
                 self.hidden[kind] = _describe_error(error)
@@ -240,5 +240,5 @@ def _webhook_expiries(operators: Sequence[OperatorFacts]) -> list[CertificateExp
 
 def _describe_error(error: KubeError) -> str:
     if isinstance(error, NotFoundError):
-        return "there is no such kind"
+        return "the API server doesn't know this kind"
     return f"{error.reason or 'forbidden'} (HTTP {error.code})"

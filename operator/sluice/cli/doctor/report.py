@@ -36,7 +36,7 @@ Body = Mapping[str, Any]
 def run_doctor(name: str, output: str | None, bundle: Path | None, namespace: str | None, context: str | None) -> int:
     """Print the findings, and write a support archive if asked; return exit code 1 if any is worse than a note."""
     if bundle is not None and bundle.exists():
-        return print_failure(f"{bundle} already exists: name another file")
+        return print_failure(f"{bundle} already exists: choose a different file name")
     key = Key("MessagingCluster", namespace or current_namespace(context), name)
     return asyncio.run(_run(key, output, bundle, context))
 
@@ -61,7 +61,11 @@ async def _run(key: Key, output: str | None, bundle: Path | None, context: str |
                 await SupportBundle(kube, collector, facts).write(bundle, files, now)
             except OSError as error:
                 return print_failure(f"{bundle} can't be written: {error.strerror or error}")
-            typer.echo(f"written: {bundle} (without secrets; check it before you pass it on)", err=True)
+            typer.echo(
+                f"wrote the support bundle to {bundle}. Secrets were removed, but check its contents before you share"
+                " it",
+                err=True,
+            )
     if output == "json":
         typer.echo(format_output(diagnosis, "json"))
     elif output == "yaml":
@@ -120,7 +124,7 @@ def tabulate_capabilities(capabilities: Sequence[Body]) -> str:
         return ""
     rows = ((feature["name"], feature["works"].lower(), feature.get("message", "")) for feature in capabilities)
     table = format_table(("FEATURE", "WORKS", "MESSAGE"), rows)
-    return f"\n\nWhat works on this Kafka, as far as it tells without a change:\n{table}"
+    return f"\n\nFeatures on this Kafka cluster (checked without changing anything):\n{table}"
 
 
 async def try_webhook(kube: Kube, cluster: Key) -> str | None:

@@ -225,7 +225,7 @@ class BackpressureStep(GroupStep):
 
     fields = ("backpressure",)
     conditions = (ConditionType.BACKPRESSURE,)
-    unguarded = ("limits on Users end at status.backpressure.until, and no new limits are set",)
+    unguarded = ("existing limits on Users expire at status.backpressure.until, and no new limits are set",)
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -286,7 +286,7 @@ class BackpressureStep(GroupStep):
         )
         notes = [explain_unwatched_cause(pressure.wanted, group, scan.cluster)]
         notes.append(warn_of_loosened_quota(state, pressure.users, self._rates.client_quotas(scan.cluster.key)))
-        notes += [f"Sluice can't measure how fast Users write: {why}" for why in whys]
+        notes += [f"Sluice can't measure the write rate of the Users: {why}" for why in whys]
         reason, message = summarize_backpressure(
             pressure.wanted, state, pressure.situation, producers, scan.now, list(filter(None, notes))
         )

@@ -49,7 +49,7 @@ from sluice.plan.topic.retention_checks import update_finding
 REASONS_SECONDS: Final = 60.0
 """Shortest time between two readings of a topic's reasons."""
 _WITHIN: Final = ConditionType.DEAD_LETTERS_WITHIN_LIMIT
-_RETAIN: Final = "send dead letters back sooner, or raise the topic's retention"
+_RETAIN: Final = "redrive dead letters sooner, or increase the topic's retention"
 _LAST_SECOND: Final = 253_402_300_799
 """The end of the year 9999; producers may write any timestamp."""
 
@@ -103,7 +103,7 @@ class DeadLettersStep(GroupStep):
 
     fields = ("dead_letters",)
     conditions = (_WITHIN,)
-    unmeasured = Reason.DEAD_LETTERS_UNKNOWN, "the group's dead letters aren't known"
+    unmeasured = Reason.DEAD_LETTERS_UNKNOWN, ("Sluice can't check the group's dead letters")
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -187,7 +187,7 @@ class DeadLettersStep(GroupStep):
         young = memory.marks[0].time > scan.now.timestamp() - HOUR_SECONDS
         within = self._assess_limits(group, letters, waiting, unshown, young=young, lost=deleted is not None)
         if deleted is not None:
-            message = f"{dead_letters.deleted_message(topic.name, deleted)}. Now {within.message}"
+            message = f"{dead_letters.deleted_message(topic.name, deleted)}. Currently, {within.message}"
             within = make_condition(_WITHIN, False, Reason.DEAD_LETTERS_DELETED, message)
         return StepReport({"dead_letters": status}, [within])
 
@@ -233,21 +233,21 @@ class DeadLettersStep(GroupStep):
         exceeded = dead_letters.exceeded_limits(letters, waiting)
         if young and former is not None:
             exceeded |= dead_letters.carry_rate_excess(letters, waiting, former.message)
-        note = f". Their reasons aren't shown: {unshown}" if unshown else ""
+        note = (f". The failure reasons aren't shown: {unshown}") if unshown else ""
         if exceeded:
             message = dead_letters.exceeded_message(letters.topic, exceeded)
             if former is None or dead_letters.REMEDY not in former.message:
                 self._context.events.publish(group, "Warning", Reason.TOO_MANY_DEAD_LETTERS, message)
             return make_condition(_WITHIN, False, Reason.TOO_MANY_DEAD_LETTERS, message + note)
         if letters.max_seconds is not None and waiting.seconds is None:
-            message = f"the age of the dead letters in topic {letters.topic} isn't known"
+            message = f"the age of the dead letters in topic {letters.topic} is unknown"
             if waiting.is_undated:
                 message = (
-                    f"dead letters in topic {letters.topic} have no timestamp, so their age isn't known. Have their"
-                    " producer set timestamps, or set message.timestamp.type: LogAppendTime on the topic"
+                    f"dead letters in topic {letters.topic} have no timestamp, so their age is unknown. Configure"
+                    " their producer to set timestamps, or set message.timestamp.type: LogAppendTime on the topic"
                 )
             return make_condition(_WITHIN, None, Reason.DEAD_LETTERS_UNKNOWN, message + note)
-        message = f"the dead letters in topic {letters.topic} exceed no limit"
+        message = f"the dead letters in topic {letters.topic} are within the limits"
         if former is not None and former.reason == Reason.TOO_MANY_DEAD_LETTERS and not lost:
             self._context.events.publish(group, "Normal", Reason.WITHIN_LIMIT, message)
         return make_condition(_WITHIN, True, Reason.WITHIN_LIMIT, message + note)

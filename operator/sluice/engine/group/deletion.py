@@ -74,7 +74,10 @@ class DeletionStep(GroupStep):
     async def _undo(self, groups: list[ConsumerGroup]) -> deletion.Errors:
         for group in groups:
             if (why := await self._delete(group)) is not None:
-                message = f"group {group_id(group)} stays: {why}. To delete it, use kafka-consumer-groups.sh --delete"
+                message = (
+                    f"group {group_id(group)} was not deleted from Kafka, because {why}. To delete it, use"
+                    " kafka-consumer-groups.sh --delete"
+                )
                 logger.warning("%s: %s", group.key, message)
                 self._context.events.publish(group, "Warning", "GroupKept", message)
         return {}
@@ -85,10 +88,12 @@ class DeletionStep(GroupStep):
         try:
             cluster = context.clusters.resolve(group.spec.cluster_ref, group.namespace)
         except ClusterRefusesNamespaceError:
-            return f"its cluster doesn't allow namespace {group.namespace} any more"
+            return f"the MessagingCluster no longer allows namespace {group.namespace}"
         tenancy = Tenancy(cluster)
         if not tenancy.may_claim(_KIND, group.namespace, name):
-            return f"spec.tenants of its cluster doesn't give this name to namespace {group.namespace}"
+            return (
+                f"spec.tenants of the MessagingCluster doesn't allow namespace {group.namespace} to use this group id"
+            )
         admin = await context.clusters.connect(group.spec.cluster_ref, group.namespace)
         cluster_id = await kafka_id(cluster, admin)
         rivals = [
@@ -105,7 +110,10 @@ class DeletionStep(GroupStep):
         ]
         if (why := explain_kept_group(group, cluster_id, rivals, elsewhere)) is not None:
             return why
-        active = f"group {name} has members, so Kafka doesn't delete it: stop them, or set deletionPolicy: Retain"
+        active = (
+            f"group {name} can't be deleted from Kafka while it has members: stop its consumers, or set"
+            " deletionPolicy: Retain"
+        )
         if not await save_window_offsets(context, cluster, admin, name):
             raise WaitingError(Reason.GROUP_ACTIVE, active)
         current = await read_fresh(context, group)
@@ -115,7 +123,7 @@ class DeletionStep(GroupStep):
             if error.code != "NON_EMPTY_GROUP":
                 raise
             raise WaitingError(Reason.GROUP_ACTIVE, active) from error
-        logger.warning("%s: group %s is deleted: deletionPolicy is Delete", group.key, name)
+        logger.warning("%s: deleted group %s, because deletionPolicy is Delete", group.key, name)
         if (snapshots := recorded_snapshots(current, cluster_id)) is not None and snapshots.kept:
             await SnapshotTopic(admin, context.fence).write([], [(group.namespace, name) for name in snapshots.kept])
         return None
@@ -131,7 +139,11 @@ def _report(scan: GroupScan, observed: ObservedGroup) -> StepReport:
     if not _deletes(group):
         return _ORIGIN_ONLY[origin]
     why = "the cluster is read-only" if scan.read_only else explain_protected_group(group, origin)
-    reason, message = (Reason.KEPT, f"group {observed.id} will stay in Kafka: {why}") if why else (Reason.READY, "")
+    reason, message = (
+        (Reason.KEPT, f"group {observed.id} will be kept in Kafka when this object is deleted, because {why}")
+        if why
+        else (Reason.READY, "")
+    )
     condition = make_condition(ConditionType.DELETED_WITH_OBJECT, why is None, reason, message)
     return StepReport({"origin": origin}, [condition])
 

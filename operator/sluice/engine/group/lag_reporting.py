@@ -25,7 +25,7 @@ class ObjectiveStep(GroupStep):
     """Sets the metrics of lag, the condition ``LagWithinObjective``, and an Event when that changes."""
 
     conditions = (ConditionType.LAG_WITHIN_OBJECTIVE,)
-    unmeasured = Reason.LAG_UNKNOWN, "the group's lag isn't known"
+    unmeasured = Reason.LAG_UNKNOWN, "the group's lag is unknown"
 
     async def run(self, scan: GroupScan) -> Reports:
         """Export each partition's lag as metrics, and report whether each group meets its lag objective."""
@@ -71,7 +71,7 @@ class BudgetStep(GroupStep):
 
     fields = ("breaches",)
     conditions = (ConditionType.WITHIN_ERROR_BUDGET,)
-    unmeasured = Reason.LAG_UNKNOWN, "the group's use of its error budget isn't known"
+    unmeasured = Reason.LAG_UNKNOWN, ("Sluice can't calculate the group's error budget")
 
     def wants(self, group: ConsumerGroup) -> bool:
         """Whether the group's lag objective has a ``targetPercent``, or its budget condition is still to be removed."""

@@ -45,7 +45,10 @@ from sluice.plan.kafka_types import TopicPartition
 logger = logging.getLogger(__name__)
 
 _RETENTION: Final = "offsets.retention.minutes"
-_NO_START_YET: Final = "offsets may have expired, so no start position is committed until Sluice can read its snapshots"
+_NO_START_YET: Final = (
+    "the group's offsets may have expired, so Sluice won't commit a start position until it can read the group's"
+    " snapshots"
+)
 
 
 @dataclass(frozen=True)
@@ -351,7 +354,7 @@ async def _read_retention(admin: KafkaAdmin) -> timedelta | None:
     try:
         configs = await admin.describe_broker_configs(await admin.broker_ids())
     except KafkaError as error:
-        logger.info("%s is unknown, so offsets that have vanished count as expired: %s", _RETENTION, error)
+        logger.info("%s is unknown, so Sluice assumes that missing offsets have expired: %s", _RETENTION, error)
         return None
     minutes = [int(config[_RETENTION].value or 0) if _RETENTION in config else 0 for config in configs.values()]
     return timedelta(minutes=min(minutes, default=0)) or None

@@ -38,7 +38,7 @@ class MembersStep(GroupStep):
 
     fields = ("membership", "stuck")
     conditions = (ConditionType.STUCK,)
-    unmeasured = Reason.LAG_UNKNOWN, "the group's stuck partitions aren't known"
+    unmeasured = Reason.LAG_UNKNOWN, ("Sluice can't check whether the group is stuck")
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)

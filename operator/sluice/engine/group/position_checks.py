@@ -128,7 +128,9 @@ async def _keep_in_range(context: Context, scan: GroupScan, observed: ObservedGr
         await scan.admin.alter_group_offsets(name, starts)
     except KafkaRefusedError as error:
         if error.code not in ACTIVE:
-            logger.warning("%s stays before the first record: %s", group.key, error)
+            logger.warning(
+                "%s: couldn't move the committed offsets to the first remaining record: %s", group.key, error
+            )
         return observed
     if is_recorded:
         await record_notice(context, group, notice)

@@ -123,7 +123,7 @@ class ConsumerGroupReconciler:
 
 async def _check_tenant(scan: GroupScan) -> Reports:
     """Refuse groups with names outside the prefixes of their namespace's tenant."""
-    return split_by_tenant_rules(scan.cluster, scan.resources, "Until then Sluice leaves the group as it is")[1]
+    return split_by_tenant_rules(scan.cluster, scan.resources, "Until then, Sluice doesn't change the group")[1]
 
 
 async def _check_owner(scan: GroupScan) -> Reports:

@@ -95,7 +95,7 @@ class GroupStep(ReportingStep[ConsumerGroup, GroupScan]):
         if self.unmeasured is not None and self.conditions[0].value in present:
             return [make_condition(self.conditions[0], None, self.unmeasured[0], f"{self.unmeasured[1]}: {why}")]
         return [
-            make_condition(type_, None, reason, f"{effect} while Sluice can't look at the group: {why}")
+            make_condition(type_, None, reason, f"{effect} while Sluice can't read the group's state: {why}")
             for type_, effect in zip(self.conditions, self.unguarded, strict=False)
             if present.get(type_.value, "False") != "False"
         ]

@@ -75,7 +75,9 @@ class ShareSettingsStep(GroupStep):
             refused = await self._change(scan, observed, plan.changes, owned | plan.owned) if plan.changes else {}
             problems += [(Reason.KAFKA_REFUSED, f"{FIELDS[key]} isn't applied: {why}") for key, why in refused.items()]
             owned = (set(plan.owned) - refused.keys()) | (owned & refused.keys())
-        applied = make_condition(_APPLIED, True, Reason.APPLIED, "the group has the settings of its spec")
+        applied = make_condition(
+            _APPLIED, True, Reason.APPLIED, "all settings from the spec are applied to the share group"
+        )
         if problems:
             applied = make_condition(_APPLIED, False, problems[0][0], "; ".join(message for _, message in problems))
         return StepReport({"share_settings": sorted(owned) or None}, [applied])
@@ -128,7 +130,7 @@ async def _find_lost_dead_letters(scan: GroupScan) -> dict[str, str]:
         for name in names
     }
     lost |= {
-        name: f"Sluice can't tell whether Kafka writes the group's dead letters: {error.message}"
+        name: f"Sluice can't check whether Kafka writes the group's dead letters: {error.message}"
         for name, error in configs.errors.items()
     }
     return {name: why for name, why in lost.items() if why is not None}

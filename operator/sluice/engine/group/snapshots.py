@@ -33,7 +33,8 @@ _READ_ONLY: Final = make_condition(
     ConditionType.SNAPSHOTS_TAKEN,
     False,
     Reason.READ_ONLY,
-    "no snapshot is taken, because snapshots are stored in Kafka, and spec.external.readOnly of the cluster is true",
+    "Sluice can't take snapshots, because it stores them in Kafka and the MessagingCluster has spec.external.readOnly:"
+    " true",
 )
 _SHARED: Final = make_condition(
     ConditionType.SNAPSHOTS_TAKEN,
@@ -60,7 +61,7 @@ class SnapshotStep(GroupStep):
 
     fields = ("snapshots",)
     conditions = (ConditionType.SNAPSHOTS_TAKEN, ConditionType.OFFSETS_KEPT)
-    unguarded = ("no snapshot is taken", "offsets that expire aren't restored")
+    unguarded = ("no snapshots are taken", "expired offsets aren't restored")
 
     def __init__(self, context: Context, protection: OffsetProtection) -> None:
         super().__init__(context)
@@ -233,7 +234,7 @@ def _make_snapshots(
 
 def _fail(works: Sequence[_GroupWork], error: KafkaError) -> None:
     reason = error.reason if isinstance(error, KafkaRefusedError) else Reason.KAFKA_UNREACHABLE
-    message = f"Sluice can't read or store snapshots in topic {TOPIC}, and retries: {error.message}"
+    message = f"Sluice can't read or store snapshots in topic {TOPIC} and will retry: {error.message}"
     trouble = make_condition(ConditionType.SNAPSHOTS_TAKEN, False, reason, message)
     for work in works:
         work.trouble = trouble

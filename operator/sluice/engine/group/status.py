@@ -83,9 +83,7 @@ class StatusWriter:
         """Write the changed statuses, urgent and longest waiting ones first; returns the errors."""
         shapes = {name: (topic.id, len(topic.partitions)) for name, topic in scan.topics.items()}
         withheld = {
-            key: describe_pending_changes(
-                [f"commit start positions of the group in {format_count(number, 'partition')}"]
-            )
+            key: describe_pending_changes([f"commit the group's start position in {format_count(number, 'partition')}"])
             for key, number in scan.withheld.items()
         }
         changed: list[tuple[ObservedGroup, _Content]] = []

@@ -71,7 +71,9 @@ class InventoryRequests:
         present = await self._context.kube.get("v1", "ConfigMap", cluster.namespace, place)
         if present is not None and IMPORT_ANNOTATION not in (present["metadata"].get("annotations") or {}):
             if token is not None:
-                logger.warning("%s: there is no inventory, since ConfigMap %s is somebody else's", cluster.key, place)
+                logger.warning(
+                    "%s: can't store the inventory, because ConfigMap %s doesn't belong to Sluice", cluster.key, place
+                )
         elif token is not None:
             await self._context.kube.ensure(
                 {
@@ -114,7 +116,12 @@ class InventoryRequests:
         packed = base64.b64encode(gzip.compress(inventory.model_dump_json().encode(), mtime=0)).decode()
         if len(packed) > _LARGEST:
             logger.warning("%s: its inventory has %d bytes, too many for a ConfigMap", cluster.key, len(packed))
-            return {"data": {ERROR_KEY: "this Kafka has more topics, users and groups than fit into a ConfigMap"}}
+            return {
+                "data": {
+                    ERROR_KEY: "the list of its topics, users and groups is too large for the ConfigMap in which the"
+                    " operator returns it"
+                }
+            }
         return {"binaryData": {INVENTORY_KEY: packed}}
 
 

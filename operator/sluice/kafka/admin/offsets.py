@@ -312,7 +312,9 @@ class OffsetAdmin(TopicAdmin):
                 return response
             if attempts_left:
                 await asyncio.sleep(min(response.throttle_time_ms / 1000, THROTTLED_SECONDS / attempts))
-        raise KafkaUnreachableError(f"{what}: broker {leader} throttles Sluice. Raise the quota of Sluice's user")
+        raise KafkaUnreachableError(
+            f"{what}: broker {leader} is throttling Sluice. Increase the quota of Sluice's Kafka user"
+        )
 
     async def _each_offset(
         self, partitions: Sequence[TopicPartition], when: int, topics: Topics | None

@@ -219,7 +219,7 @@ class RequestChannel:
     async def renew_versions(self) -> None:
         """Reconnect if brokers were upgraded, since the library caches the request versions of its first connection."""
         request = ApiVersionsRequest(client_software_name=CLIENT_ID, client_software_version="1")
-        response = await self.read(request, "versions of requests")
+        response = await self.read(request, "supported API versions")
         known = (await self._connected()).broker_version_data.api_versions
         if any(api.max_version > known.get(api.api_key, (0, -1))[1] for api in response.api_keys):
             await self.close()

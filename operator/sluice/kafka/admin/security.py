@@ -174,11 +174,11 @@ class SecurityAdmin(RequestChannel):
                     answers = await asyncio.gather(*(self.describe_acls(principal, node=node) for node in nodes))
             except (TimeoutError, KafkaUnreachableError):
                 await self.refresh_brokers()  # one that has died isn't asked the next time
-                return f"a broker doesn't answer whether it knows the present ACLs of {principal}"
+                return f"a broker didn't respond when Sluice checked whether it has the current ACLs of {principal}"
             if others := [node for node, acls in zip(nodes, answers, strict=True) if acls != answers[0]]:
                 return (
-                    f"brokers {nodes[0]} and {others[0]} have different ACLs of {principal} (check their connections to"
-                    " ZooKeeper)"
+                    f"brokers {nodes[0]} and {others[0]} have different ACLs for {principal} (check their connections"
+                    " to ZooKeeper)"
                 )
         self.unconfirmed.difference_update(principals)
         return None
@@ -208,9 +208,9 @@ class SecurityAdmin(RequestChannel):
         except (TimeoutError, KafkaError) as error:
             self.unconfirmed.update(acl.principal for acl in changes)
             logger.warning(
-                "broker %d may not know the changed ACLs of %s yet (%s). Sluice goes on, so this broker may apply later"
-                " changes first, and wrongly allow or refuse requests until it has caught up. Check its connection to"
-                " ZooKeeper",
+                "broker %d may not have received the changed ACLs of %s yet (%s). Sluice continues anyway, so this"
+                " broker may apply later changes first, and wrongly allow or refuse requests until it has caught up."
+                " Check its connection to ZooKeeper",
                 node,
                 join_some(sorted({acl.principal for acl in changes})),
                 str(error) or f"it hasn't confirmed them in {PROPAGATION_SECONDS:g} s",

@@ -149,15 +149,19 @@ def split_batches(data: memoryview, where: str, piped: Mapping[int, Pipe] = NONE
         if end > size and length >= 0:
             return
         if length < MAGIC_AT + 1 - FRAME_BYTES:
-            raise CorruptBatchError(f"{where}, offset {base_offset}: a batch says that it is {length} bytes long")
+            raise CorruptBatchError(
+                f"{where}, offset {base_offset}: a batch declares an invalid length of {length} bytes"
+            )
         magic = data[position + MAGIC_AT]
         if magic != 2:
             raise CorruptBatchError(
                 f"{where}, offset {base_offset}: message format v{magic} was written by a client older than Kafka 0.11"
-                " and isn't copied; convert the topic first by consuming it into a new one"
+                " and can't be copied; first convert the records by consuming them and producing them to a new topic"
             )
         if length < HEADER_BYTES - FRAME_BYTES:
-            raise CorruptBatchError(f"{where}, offset {base_offset}: a batch of {length} bytes has no whole header")
+            raise CorruptBatchError(
+                f"{where}, offset {base_offset}: a batch of {length} bytes is too short to contain a header"
+            )
         yield _read(data[position:end], where, piped.get(position))
         position = end
 

@@ -20,9 +20,10 @@ from sluice.kafka.records.compression import MOST_UNPACKED, NONE, decompress
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 
 _ADVICE: Final = (
-    ", which is more than a worker has memory for. Create another ReplayJob whose range begins at"
-    " status.progress.positions. Either leave this batch out of its range, or set no fields that inspect records (such"
-    " as select and pace) and choose a target that isn't compacted, so that batches are copied as they are"
+    ", which is too large for a worker's memory. Create another ReplayJob whose range starts at"
+    " status.progress.positions, and leave this batch out of its range. Alternatively, have the batch copied without"
+    " decompressing it: don't set fields that inspect records (such as select and pace), and choose a target that"
+    " isn't compacted"
 )
 
 
@@ -257,7 +258,7 @@ def scan_columns(batches: BatchColumns, where: str) -> RecordColumns:
     except record_codec.BatchesError as error:
         offset, records = (int(of[error.number]) for of in (batches.base_offsets, batches.records))
         raise CorruptBatchError(
-            f"{where}, offset {offset}: the batch isn't the {records} records that its header says"
+            f"{where}, offset {offset}: the batch doesn't contain the {records} records that its header declares"
         ) from None
     firsts = np.concatenate((np.zeros(1, np.int64), np.cumsum(batches.records)))
     return RecordColumns(

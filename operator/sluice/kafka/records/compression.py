@@ -43,7 +43,7 @@ _LITTLE_UINT: Final = struct.Struct("<I")
 _MUCH: Final = 8 * 1024 * 1024
 """After a batch larger than this, the buffer's memory is returned to the system."""
 _OF_THREAD: Final = threading.local()
-_OVERSIZE: Final = f"a batch is larger than {MOST_UNPACKED // 1024**2} MiB without its compression"
+_OVERSIZE: Final = f"a batch is larger than {MOST_UNPACKED // 1024**2} MiB when decompressed"
 _NO_ROOM: Final = "failed to write whole buffer"
 """Error message of the Rust library for a full output buffer."""
 
@@ -70,7 +70,7 @@ def decompress(codec: int, data: memoryview, most: int = MOST_UNPACKED) -> bytes
                 return memoryview(cramjam.zstd.decompress(data)) if small else _bounded(cramjam.zstd, data, most)
     except (cramjam.DecompressionError, zlib.error, struct.error, ValueError) as error:
         raise _unreadable(codec, error) from error
-    raise CorruptBatchError(f"compression codec {codec} isn't known to this release")
+    raise CorruptBatchError(f"compression codec {codec} isn't supported by this release of Sluice")
 
 
 def inspect_decompressed(codec: int, data: memoryview, read: Callable[[bytes | memoryview], Found]) -> Found:
@@ -173,7 +173,7 @@ def _snappy_decompress(data: memoryview, most: int) -> bytes:
         (size,) = _INT.unpack_from(data, position)
         position += _INT.size
         if size < 0 or size > len(data) - position:
-            raise ValueError(f"a block of {size} bytes reaches beyond the batch")
+            raise ValueError(f"a block of {size} bytes extends past the end of the batch")
         blocks.append(_snappy_block(data[position : position + size], most))
         most -= len(blocks[-1])
         position += size

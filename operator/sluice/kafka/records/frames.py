@@ -18,7 +18,7 @@ _MOST_PASSES: Final = 64
 """Frames that are each compared with all remaining records. Any others are parsed one by one."""
 _WORD: Final = 8
 _MOST_LENGTH_BITS: Final = 35
-_DAMAGED: Final = "a record's headers reach beyond it"
+_DAMAGED: Final = "a record's headers extend past the end of the record"
 
 
 @dataclass(frozen=True, slots=True)

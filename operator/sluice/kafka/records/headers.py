@@ -55,9 +55,9 @@ def read_headers(data: bytes, at: int, end: int, count: int) -> list[Header]:
                 raise IndexError
             headers.append(_new(Header, (data[name_at:name_end], name_end, begin, at, length == _NULL)))
     except IndexError:
-        raise CorruptBatchError("a record's headers reach beyond it") from None
+        raise CorruptBatchError("a record's headers extend past the end of the record") from None
     if at != end:
-        raise CorruptBatchError(f"{end - at} bytes are behind a record's last header")
+        raise CorruptBatchError(f"{end - at} unexpected bytes follow a record's last header")
     return headers
 
 

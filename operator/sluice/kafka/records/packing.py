@@ -55,8 +55,8 @@ def _fitting(
         return
     if len(chosen) == 1:
         raise RefusedError(
-            f"{where}, offset {columns.offsets[chosen[0]]}: the record needs a batch of {len(batch)} bytes, and the"
-            f" target takes {limit}; raise max.message.bytes of the target topic"
+            f"{where}, offset {columns.offsets[chosen[0]]}: the record needs a batch of {len(batch)} bytes, but the"
+            f" target accepts at most {limit}; increase max.message.bytes of the target topic"
         )
     half = len(chosen) // 2
     for some in (slice(half), slice(half, None)):

@@ -49,7 +49,9 @@ def each_record(batch: RecordBatch) -> Iterator[Record]:
             length, position = read_varint(payload, position)
             end = position + length
             if length < 3 or end > len(payload):
-                raise CorruptBatchError(f"offset {batch.base_offset}: a record says that it is {length} bytes long")
+                raise CorruptBatchError(
+                    f"offset {batch.base_offset}: a record declares an invalid length of {length} bytes"
+                )
             timestamp_delta, position = read_varint(payload, position + 1)  # the first byte, attributes, has no use yet
             offset_delta, position = read_varint(payload, position)
             if position > end or not 0 <= offset_delta <= batch.last_offset_delta:
@@ -93,7 +95,7 @@ def read_varint(data: bytes | memoryview, position: int) -> tuple[int, int]:
         if byte < 0x80:
             return (value >> 1) ^ -(value & 1), at + 1
         shift += 7
-    raise CorruptBatchError("a number in a record has no end")
+    raise CorruptBatchError("a varint in a record isn't terminated")
 
 
 def varint(value: int) -> bytes:

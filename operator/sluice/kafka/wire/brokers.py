@@ -84,9 +84,9 @@ class BrokerConnections:
             raise_session_error(topic.error_code, what)
             if ids[topic.name] and format_kafka_id(topic.topic_id) != ids[topic.name]:
                 raise DeniedError(
-                    f"{what} was deleted and created again since the plan was made, or restored from an archive: its "
-                    f"id was {ids[topic.name]} and is {format_kafka_id(topic.topic_id)}. To copy the whole range, "
-                    "delete this ReplayJob and apply it with another spec.runId"
+                    f"{what} was deleted and created again since the plan was made, or restored from an archive: its"
+                    f" id changed from {ids[topic.name]} to {format_kafka_id(topic.topic_id)}. To copy the whole"
+                    " range, delete this ReplayJob and apply it with another spec.runId"
                 )
             self.ids[topic.name] = format_kafka_id(topic.topic_id)
             self.sizes[topic.name] = len(topic.partitions)
@@ -163,7 +163,7 @@ def raise_session_error(code: int, what: str) -> None:
         return
     if code in _AUTHORIZATION:
         raise MissingRightError(what, code)
-    raise DoubtError(f"{what}: Kafka answered {code_name(code)}")
+    raise DoubtError(f"{what}: Kafka returned {code_name(code)}")
 
 
 @contextmanager

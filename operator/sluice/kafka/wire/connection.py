@@ -137,7 +137,7 @@ class Connection:
                     raise
                 return connection
         except TimeoutError as error:
-            raise KafkaUnreachableError(f"{address} didn't answer within {CONNECT_SECONDS:g} s") from error
+            raise KafkaUnreachableError(f"{address} didn't respond within {CONNECT_SECONDS:g} s") from error
         except OSError as error:
             raise KafkaUnreachableError(f"{address}: {error}") from error
 
@@ -146,7 +146,7 @@ class Connection:
         # Version 3 tells the features; version 4 those with minimum 0 too, which isn't needed.
         response = await self._exchange(request, 3, header_flexible=False)
         if response.error_code:
-            raise error_from_code(response.error_code, f"{self.address}: asking for the versions of requests")
+            raise error_from_code(response.error_code, f"{self.address}: requesting the supported API versions")
         self.api_versions = {key.api_key: (key.min_version, key.max_version) for key in response.api_keys}
         self.features = {feature.name: feature.max_version_level for feature in response.finalized_features or ()}
 
@@ -289,7 +289,7 @@ class Connection:
         if self._waiting:
             left = self._waiting[0].deadline - self._loop.time()
             if left <= 0:
-                self._fail(ConnectionLostError(f"{self.address} didn't answer a request in time"))
+                self._fail(ConnectionLostError(f"{self.address} didn't respond to a request in time"))
             else:
                 self._timer = self._loop.call_later(left, self._check_deadline)
 
@@ -314,7 +314,7 @@ class Connection:
         try:
             for correlation, body in self._incoming.receive():
                 if not self._waiting or self._waiting[0].correlation != correlation:
-                    raise ConnectionLostError(f"{self.address} answered what wasn't asked")
+                    raise ConnectionLostError(f"{self.address} sent a response that doesn't match any request")
                 waiting = self._waiting.popleft()
                 if not waiting.future.done():
                     waiting.future.set_result(body[1:] if waiting.flexible else body)
@@ -402,7 +402,7 @@ async def _connect_by_route(route: BrokerRoute, host: str, port: int, settings: 
         # Closing has no effect once TLS has taken the socket over.
         with sock, contextlib.suppress(ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionError):
             return await _encrypt(sock, host, settings)
-    raise ConnectionError("the broker takes no connection now; it may be restarting")
+    raise ConnectionError("the broker isn't accepting connections; it may be restarting")
 
 
 async def _encrypt(sock: socket.socket, host: str, settings: ConnectionSettings) -> ssl.SSLSocket:

@@ -256,7 +256,7 @@ class FieldReader:
 
     def bytes_of(self, size: int) -> memoryview:
         if size > len(self.data) - self.position:
-            raise ValueError("a field reaches beyond the response")
+            raise ValueError("a field extends past the end of the response")
         self.position += size
         return self.data[self.position - size : self.position]
 

@@ -48,13 +48,17 @@ async def end_hanging_transactions(
         unclear = [place for place, epoch in left.items() if epoch == last and not transactions.implicit]
         if unclear:
             raise RefusedError(
-                f"Kafka has never ended a transaction of this replay in {', '.join(map(str, sorted(unclear)))}"
-                " (KAFKA-20734), and with transaction.version 1 Sluice can't find out whether it was committed. Find"
-                " out which records the target has, and create a ReplayJob with another name that begins after them"
+                f"Kafka left a transaction of this replay open in {', '.join(map(str, sorted(unclear)))}"
+                " (KAFKA-20734), and with transaction.version 1 Sluice can't determine whether it was committed. Find"
+                " out which records the target already contains, and create a ReplayJob with a different name that"
+                " starts after them"
             )
         for committed in (True, False):
             if these := sorted(place for place, epoch in left.items() if (epoch <= last) is committed):
-                message = "Kafka didn't %s a transaction in %s, though it should have (KAFKA-20734): Sluice does it now"
+                message = (
+                    "Kafka didn't %s a transaction in %s, although it should have (KAFKA-20734), so Sluice is doing"
+                    " that now"
+                )
                 log.warning(message, "commit" if committed else "abort", ", ".join(map(str, these)))
                 await transactions.end_in(these, committed=committed)
 

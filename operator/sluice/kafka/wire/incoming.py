@@ -159,7 +159,9 @@ class ResponseReader:
         if self._body is None:
             size, self._correlation = _HEAD.unpack(self._head)
             if not 4 < size <= _MOST_BYTES:
-                raise ConnectionLostError(f"{self._address}: a response of {size} bytes is not Kafka's")
+                raise ConnectionLostError(
+                    f"{self._address}: a response of {size} bytes doesn't look like a Kafka response"
+                )
             self._body = self._memory.take(size - 4)
             layout = self._next_layout()
             self._steps, self._until = iter(()) if layout is None else layout(self._body), 0

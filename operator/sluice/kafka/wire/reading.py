@@ -66,7 +66,9 @@ async def fetch_partitions(
     """
     version = min(connection.api_versions.get(FETCH, (0, 0))[1], FETCH_VERSIONS[1])
     if version < FETCH_VERSIONS[0]:
-        raise DeniedError(f"{connection.address} runs a Kafka older than 3.1, which Sluice doesn't read records from")
+        raise DeniedError(
+            f"{connection.address} runs a Kafka version older than 3.1, from which Sluice can't read records"
+        )
     if connection.throttled:
         await asyncio.sleep(connection.throttled)
     request = fetch_request(version, topics, size, wait_ms)

@@ -281,8 +281,7 @@ class Transactions:
             what = f"{message.name} for {key}"
             if code == PRODUCER_FENCED or (code == INVALID_PRODUCER_EPOCH and message.name.startswith("InitProducer")):
                 raise FencedError(
-                    f"another worker took over {self.transactional_id}, or a transaction ran into its timeout"
-                    f" ({code_name(code)})"
+                    f"another worker took over {self.transactional_id}, or a transaction timed out ({code_name(code)})"
                 )
             if fatal or time.monotonic() > deadline:
                 raise_session_error(code, what)

@@ -21,25 +21,25 @@ from sluice.plan.text import format_bytes, join_some, name_items
 from sluice.plan.times import format_time
 from sluice.plan.user.changes import user_name
 
-_BEHIND: Final = "the group is behind its objective"
+_BEHIND: Final = "the group exceeds its lag objective"
 _WAITING: Final = {
     SlowingBenefit.UNMEASURED: (
         Reason.LAGGING,
-        f"{_BEHIND}. Sluice slows producers once it has measured the lag twice in all partitions",
+        f"{_BEHIND}. Sluice won't slow producers until it has measured the lag twice in all partitions",
     ),
     SlowingBenefit.USELESS: (
         Reason.CANNOT_SLOW,
-        f"{_BEHIND}, but in partitions that get no records or wait for an open transaction. Slower producers wouldn't"
-        " help, so no User is slowed",
+        f"{_BEHIND}, but only in partitions that receive no new records or are blocked by an open transaction. Slowing"
+        " producers wouldn't help, so no User is slowed",
     ),
     SlowingBenefit.NEEDLESS: (
         Reason.LAGGING,
-        f"{_BEHIND}, but within its limits whenever it commits, so no User is slowed",
+        f"{_BEHIND}, but only between its offset commits, so no User is slowed",
     ),
     SlowingBenefit.USEFUL: (
         Reason.LAGGING,
-        f"{_BEHIND}. No User is slowed while it is catching up: Sluice begins once it has seen the lag stand or grow"
-        " for the time of spec.backpressure.after",
+        f"{_BEHIND}. No User is slowed while the group is catching up. Sluice slows producers only if the lag doesn't"
+        " fall for the time in spec.backpressure.after",
     ),
 }
 
@@ -47,20 +47,20 @@ _WAITING: Final = {
 def explain_cannot_slow(key: Key, user: User | None, group: ConsumerGroup, *, read_only: bool) -> str | None:
     """The reason that a group can't slow a User, with the remedy. It reveals nothing of other namespaces."""
     if read_only:
-        return "Sluice sets no quotas while the MessagingCluster has spec.external.readOnly: true"
+        return "Sluice can't set quotas while the MessagingCluster has spec.external.readOnly: true"
     if key.namespace != group.namespace and (user is None or not allows_slowing(user, group.namespace)):
         return (
-            f"{key} is missing or hasn't consented: its owner has to add {group.namespace} to its"
-            " spec.backpressure.allowedNamespaces"
+            f"{key} doesn't exist, or doesn't allow this namespace to slow it: its owner must add {group.namespace} to"
+            " its spec.backpressure.allowedNamespaces"
         )
     if user is None or user.deleting:
         return f"{key} doesn't exist: create it, or correct spec.backpressure.users"
     if not has_same_cluster(user, group):
         return f"{key} belongs to another MessagingCluster: correct spec.backpressure.users"
     if user.paused:
-        return f"{key} is paused, so it has its own quotas"
+        return f"{key} is paused, so Sluice doesn't slow it"
     if user.status.user_name != user_name(user):
-        return f"{key} isn't in Kafka yet: see its conditions"
+        return f"{key} hasn't been created in Kafka yet: see its conditions"
     return None
 
 
@@ -85,9 +85,9 @@ def warn_of_loosened_quota(
         if own_rate(user) is None and (slowed.bytes_per_second or 0) > clients[client]:
             which = "the default client id" if client is None else f"client id {client}"
             return (
-                f"The limit on User {user.name} replaces the lower quota of {format_bytes(int(clients[client]))}B that "
-                f"Kafka has for the default user with {which}. To bound the limit, "
-                "set the User's quotas.producerByteRate"
+                f"The limit on User {user.name} replaces the lower quota of {format_bytes(int(clients[client]))}B that"
+                f" Kafka applies to the default user with {which}. To cap the limit, set the User's"
+                " quotas.producerByteRate"
             )
     return None
 
@@ -111,7 +111,7 @@ def summarize_backpressure(
     for user in slowed:
         limit = limits[key := Key("User", user.namespace, user.name)]
         if now - (user.changed_at or now) >= STEP and (limit is None or limit > (user.bytes_per_second or 0)):
-            notes.append(f"{key} doesn't have this limit yet: see its conditions")
+            notes.append(f"{key} isn't limited to this rate yet: see its conditions")
     if notes and not slowed:
         reason = Reason.CANNOT_SLOW
     return reason, ". ".join([message, *notes[:5]])
@@ -119,24 +119,26 @@ def summarize_backpressure(
 
 def _describe_slowing(state: BackpressureStatus, situation: PressureState, now: datetime) -> tuple[Reason, str]:
     limits = [f"User {user.name} to {format_bytes(user.bytes_per_second or 0)}B" for user in slowed_users(state)]
-    slowing = f"Sluice limits {join_some(limits)} a second on each broker"
+    slowing = f"Sluice limits {join_some(limits)} per second on each broker"
     if situation.disk_low:
-        return Reason.DISK_FILLING, f"a broker's disk may run out of room, so {slowing}"
+        return Reason.DISK_FILLING, (f"a broker's disk is nearly full, so {slowing}")
     if situation.behind and situation.relief is not SlowingBenefit.USELESS:
-        replays = f". {_name_replays(situation)}, so the limits fall no further" if situation.replays else ""
-        return Reason.LAGGING, f"the group is behind its objective, so {slowing}{replays}"
+        replays = (
+            (f". {_name_replays(situation)}, so the limits aren't lowered any further") if situation.replays else ""
+        )
+        return Reason.LAGGING, (f"the group exceeds its lag objective, so {slowing}{replays}")
     if situation.unknown:
         return (
             Reason.LAG_UNKNOWN,
-            f"{slowing}. It can't measure the cause now, so the limits stay, "
-            f"and end at {format_time(state.until or now)}",
+            f"{slowing}. Sluice can't measure the lag or the disks at the moment, so the limits remain unchanged until"
+            f" they expire at {format_time(state.until or now)}",
         )
-    return Reason.RECOVERING, f"recovering: {slowing} for now, and allows more step by step"
+    return Reason.RECOVERING, (f"recovering: {slowing} for now, and is gradually raising the limits")
 
 
 def _name_replays(situation: PressureState) -> str:
     names = [f"{key.namespace}/{key.name}" for key in situation.replays]
-    return f"The lag comes from the records of {name_items('ReplayJob', names)}"
+    return f"The lag is caused by the records from {name_items('ReplayJob', names)}"
 
 
 def _describe_idle(
@@ -147,25 +149,29 @@ def _describe_idle(
     now: datetime,
 ) -> tuple[Reason, str]:
     if situation.unknown:
-        return Reason.LAG_UNKNOWN, "Sluice can't measure the lag or the disks now, and slows no User"
+        return Reason.LAG_UNKNOWN, ("Sluice can't measure the lag or the disks at the moment, so no User is slowed")
     if situation.cause is None:
         return Reason.NOT_NEEDED, "no User is slowed"
     reason = Reason.DISK_FILLING if situation.disk_low else Reason.LAGGING
-    cause = "a broker's disk may run out of room" if situation.disk_low else _BEHIND
+    cause = ("a broker's disk is nearly full") if situation.disk_low else _BEHIND
     if situation.replays and not situation.disk_low:
         return Reason.CANNOT_SLOW, (
-            f"{cause}. {_name_replays(situation)}, so no User is slowed. To let a running replay wait for the group,"
+            f"{cause}. {_name_replays(situation)}, so no User is slowed. To make a running replay wait for the group,"
             " set its spec.pace.holdWhile.consumerGroup"
         )
     start = (state.behind_since or now) + waiting_time(backpressure)
     if not situation.disk_low and now < start:
-        return reason, f"{cause}. More consumers can help until {format_time(start)}; then Sluice slows producers"
+        return reason, (
+            f"{cause}. Sluice waits until {format_time(start)} before it slows producers, so that you can add"
+            " consumers first"
+        )
     if not situation.disk_low and not situation.lasting:
         return _WAITING[situation.relief]
     below = [user.key.name for user in producers if user.problem is None and user.rate is not None]
     if below:
         return (
             Reason.CANNOT_SLOW,
-            f"{cause}, but {name_items('User', below, 'write')} at most minBytesPerSecond already",
+            f"{cause}, but {name_items('User', below, 'write')} no faster than minBytesPerSecond, which is the minimum"
+            " quota",
         )
-    return reason, f"{cause}. Sluice slows a User once it has measured its rate"
+    return reason, (f"{cause}. Sluice will slow each User as soon as it has measured the User's write rate")

@@ -136,13 +136,13 @@ def describe_slowdown(slowed: Slowed, demands: Sequence[QuotaDemand]) -> str:
     causes = [
         f"{demand.group} fell behind its lag objective"
         if demand.cause is Cause.LAG
-        else f"{demand.group} found that a broker's disk may run out of room"
+        else f"{demand.group} found that a broker's disk is nearly full"
         for demand in demands
     ]
     return (
-        f"Kafka lets this User write {format_bytes(slowed.bytes_per_second)}B a second to each broker, in all topics"
-        f" together. The cause: {join_some(causes)}. The limit lasts as long as the cause, and then rises step by step"
-        " until it ends"
+        f"Sluice limits this User to {format_bytes(slowed.bytes_per_second)}B per second on each broker, across all"
+        f" topics, because {join_some(causes)}. Once the cause is resolved, Sluice gradually raises the limit and then"
+        " removes it"
     )
 
 
@@ -162,6 +162,6 @@ def describe_leftover_quota(user: User, slowed: Slowed, why: str) -> str:
         for name in quota_principals(user)
     )
     return (
-        f"backpressure has limited this User to {format_bytes(slowed.bytes_per_second)}B a second, and the limit stays "
-        f"in Kafka, because {why}. To end it, run: {'; '.join(commands)}"
+        f"backpressure has limited this User to {format_bytes(slowed.bytes_per_second)}B per second, and Sluice can't"
+        f" remove the limit from Kafka, because {why}. To remove it yourself, run: {'; '.join(commands)}"
     )

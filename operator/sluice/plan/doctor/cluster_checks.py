@@ -123,7 +123,9 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
     elif "MessagingCluster" not in facts.hidden:
         blocks = f"everything that refers to it: {format_count(len(facts.objects), 'object')}"
         then = "kubectl get messagingclusters.sluice.dev -A"
-        yield DoctorFinding(Severity.CRITICAL, facts.key, "NotFound", "there is no such MessagingCluster", blocks, then)
+        yield DoctorFinding(
+            Severity.CRITICAL, facts.key, "NotFound", "this MessagingCluster doesn't exist", blocks, then
+        )
 
 
 def point_to_namesake(findings: Sequence[DoctorFinding], key: Key, namesake: Key) -> list[DoctorFinding]:
@@ -138,10 +140,10 @@ def _diagnose_partitions(facts: ClusterFacts) -> Iterator[DoctorFinding]:
     """A finding if partitions accept no writes, which can happen while every pod runs."""
     count, short = facts.unwritable.leaderless, facts.unwritable.below_min_isr
     symptoms = [f"{count} without a leader"] if count else []
-    symptoms += [f"{short} with fewer replicas in sync than min.insync.replicas"] if short else []
+    symptoms += [f"{short} with fewer in-sync replicas than min.insync.replicas"] if short else []
     if symptoms:
-        what = f"partitions take no writes with acks=all: {', '.join(symptoms)}"
-        blocks = "producers and replays that write to these partitions, and restarts of nodes"
+        what = f"some partitions can't accept writes with acks=all: {', '.join(symptoms)}"
+        blocks = "producers and replays that write to these partitions, and restarts of Kafka nodes"
         then = f"kubectl -n {facts.key.namespace} get pods -l {labels.CLUSTER}={facts.key.name} -o wide"
         yield DoctorFinding(Severity.CRITICAL, facts.key, "PartitionsUnavailable", what, blocks, then)
 
@@ -154,7 +156,7 @@ def _diagnose_pods(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFinding
         elif archive := marks.get(labels.owner_label("Archive")):
             blocks = f"this pod's work for Archive {archive}"
         else:
-            blocks = "partitions with no other replica in sync, and restarts of other nodes"
+            blocks = "partitions that have no other in-sync replica, and restarts of other Kafka nodes"
         yield from (diagnose_sidecars(pod, now) if lacks_sidecars(pod) else diagnose_pod(pod, blocks, now))
         yield from diagnose_volume_zones(pod, facts.volumes, facts.classes)
     for claim in facts.volumes:
@@ -172,7 +174,7 @@ def _diagnose_missing_pods(facts: ClusterFacts, now: datetime) -> Iterator[Docto
     for node in ((facts.cluster or {}).get("status") or {}).get("nodes") or ():
         if node.get("transfer") == Transfer.DRAINING and not node.get("ready"):
             continue  # it has stopped, or may
-        blocks = "partitions with no other replica in sync, and restarts of other nodes"
+        blocks = "partitions that have no other in-sync replica, and restarts of other Kafka nodes"
         new = (away := parse_time(node.get("awaySince"))) is not None and now - away < SOON
         yield from diagnose_missing_pod(f"{node['name']}-0", facts.key.namespace, facts.pods, blocks, new=new)
 
@@ -189,9 +191,9 @@ def _diagnose_operators(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFi
         what = (
             f"no operator watches this namespace: watchNamespaces of {others} doesn't include it"
             if others
-            else "no Deployment of an operator of Sluice is in this Kubernetes cluster"
+            else "this Kubernetes cluster has no Deployment of the Sluice operator"
         )
-        blocks = "every change of a spec, renewal of certificates, and recovery; Kafka itself keeps running"
+        blocks = "all spec changes, certificate renewals and automatic recovery; Kafka itself keeps running"
         yield DoctorFinding(Severity.CRITICAL, about, reason, what, blocks, _OPERATORS)
     for release in watching:
         yield from _diagnose_release(release, facts.hidden, now)
@@ -201,20 +203,20 @@ def _diagnose_release(operator: OperatorFacts, hidden: Mapping[str, str], now: d
     key = _key(operator.deployment)
     status, spec = operator.deployment.get("status") or {}, operator.deployment.get("spec") or {}
     then = f"kubectl -n {key.namespace} logs deployment/{key.name} --tail=50"
-    blocks = "every change of a spec, renewal of certificates, and recovery; Kafka itself keeps running"
+    blocks = "all spec changes, certificate renewals and automatic recovery; Kafka itself keeps running"
     for pod in operator.pods:
         yield from diagnose_pod(pod, f"every object that the operator {key.name} manages", now)
     for condition in status.get("conditions") or ():
         if condition["type"] == "ReplicaFailure" and condition["status"] == "True":
-            what = f"Kubernetes refuses its pods: {condition.get('message') or condition.get('reason')}"
+            what = f"Kubernetes rejects its pods: {condition.get('message') or condition.get('reason')}"
             describe = f"kubectl -n {key.namespace} describe deployment {key.name}"
             since = parse_time(condition.get("lastTransitionTime"))
             yield DoctorFinding(
-                Severity.ERROR, key, "PodRefused", what, "further or new pods of the operator", describe, since
+                Severity.ERROR, key, "PodRefused", what, "the creation of new operator pods", describe, since
             )
     if not status.get("readyReplicas"):
         none = spec.get("replicas") == 0
-        what = "it is scaled to 0" if none else "none of its pods is ready"
+        what = ("the operator is scaled to 0 replicas") if none else ("none of the operator's pods is ready")
         scale = f"kubectl -n {key.namespace} scale deployment {key.name} --replicas=1"
         yield DoctorFinding(Severity.CRITICAL, key, "NoReplica", what, blocks, scale if none else then)
     if "Lease" not in hidden:
@@ -251,7 +253,7 @@ def _diagnose_webhooks(operator: OperatorFacts, then: str) -> Iterator[DoctorFin
                 Severity.ERROR,
                 about,
                 "NoWebhook",
-                "it is missing, so objects are accepted without validation",
+                "the webhook configuration is missing, so objects are accepted without validation",
                 blocks,
                 again,
             )
@@ -285,7 +287,7 @@ def _diagnose_unread(facts: ClusterFacts) -> Iterator[DoctorFinding]:
         plural, _, part = ("secrets" if kind == "Secret" else kind.lower()).partition("/")
         may = f"get {plural} --subresource={part}" if part else f"list {plural}"
         severity = Severity.WARNING if kind == "MessagingCluster" else Severity.NOTE
-        blocks = "nothing, but problems with these objects can't be found"
+        blocks = "nothing, but the doctor can't check these objects for problems"
         then = f"kubectl auth can-i {may} -n {facts.key.namespace}"
         yield DoctorFinding(severity, facts.key, "NotLookedAt", f"{kind} objects couldn't be read: {why}", blocks, then)
 
@@ -325,7 +327,10 @@ def is_stopped(cluster: Mapping[str, Any] | None, pods: Iterable[Mapping[str, An
 def diagnose_stopped(cluster: Mapping[str, Any], findings: Iterable[DoctorFinding]) -> Iterator[DoctorFinding]:
     """The findings for a paused cluster without pods: how to start it, with the stop's consequences as mere notes."""
     key = key_of(cluster)
-    what = f"none of its nodes has a pod, and the annotation {PAUSED_ANNOTATION} keeps Sluice from starting them"
+    what = (
+        f"all of the cluster's nodes are stopped, and the {PAUSED_ANNOTATION} annotation prevents Sluice from starting"
+        " them"
+    )
     blocks = "reads and writes, and every change that needs Kafka"
     then = f"kubectl -n {key.namespace} annotate messagingclusters.sluice.dev {key.name} {PAUSED_ANNOTATION}-"
     yield DoctorFinding(Severity.WARNING, key, "Stopped", what, blocks, then)

@@ -48,10 +48,10 @@ _THROUGH_GATEWAY: Final = "clients that connect through the Gateway"
 _SPEC: Final = "the object, until its spec is corrected"
 _NEW_SCHEMA: Final = "the new version of the schema; the topic itself is still managed"
 _UNDER_WAY: Final = "the latest change, until it is complete"
-_REST: Final = "the rest of the replay; records copied so far stay in the target, each once"
-_ERASURE: Final = "the erasure: the topic may still have the key"
+_REST: Final = "the rest of the replay; the records copied so far remain in the target, without duplicates"
+_ERASURE: Final = "the erasure: the topic may still contain the key"
 _ARCHIVING: Final = "archiving, and replays and restores from this archive"
-_NEW_POINTS: Final = "new restore points: a disaster would cost all records since the last one"
+_NEW_POINTS: Final = "new restore points: a disaster would lose all records written since the last restore point"
 _WRITER: Final = "kubectl -n {namespace} logs -l sluice.dev/archive={name} --tail=50 --prefix"
 _VERIFY: Final = "kubectl sluice topic verify {name} -n {namespace}"
 
@@ -73,9 +73,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         Severity.ERROR, "the times of restore points, and archiving if the clocks are days apart"
     ),
     Reason.TOPICS_LEFT_OUT: Advice(Severity.WARNING, "restoring these topics after a disaster"),
-    Reason.EXPIRY_DELAYED: Advice(Severity.NOTE, "deleting archived records that are older than keep"),
+    Reason.EXPIRY_DELAYED: Advice(Severity.NOTE, "deleting archived records that are older than the keep setting"),
     Reason.LOCKS_BEHIND: Advice(Severity.WARNING, "protecting held records in the bucket from deletion"),
-    Reason.READ_CHECK_FAILED: Advice(Severity.ERROR, "restores or replays from the archive; archiving goes on"),
+    Reason.READ_CHECK_FAILED: Advice(Severity.ERROR, "restores or replays from the archive; archiving continues"),
     Reason.RECORDS_MISSED: Advice(Severity.WARNING, "replays and restores of these offsets"),
     Reason.RECORDS_MISSED_EARLIER: Advice(Severity.NOTE, "replays and restores of these offsets"),
     Reason.VERIFICATION_FAILED: Advice(Severity.ERROR, "replays and restores, if they need a damaged object"),
@@ -85,10 +85,16 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         Severity.ERROR, "the object, until that cluster exists", "kubectl get messagingclusters.sluice.dev -A"
     ),
     Reason.CLUSTER_NOT_READY: Advice(Severity.WARNING, "the object, until its cluster is ready"),
-    Reason.RESTORING: Advice(Severity.WARNING, "all objects of the cluster, until it is restored from its archive"),
-    Reason.RESTORE_BLOCKED: Advice(Severity.ERROR, "the restore, and all objects of the cluster"),
-    Reason.CLUSTER_REFUSES_NAMESPACE: Advice(Severity.ERROR, "the object: its cluster doesn't allow its namespace"),
-    Reason.OUTSIDE_TENANT: Advice(Severity.ERROR, "the use of names that its cluster doesn't give to its namespace"),
+    Reason.RESTORING: Advice(
+        Severity.WARNING, "all objects that use the cluster, until it is restored from its archive"
+    ),
+    Reason.RESTORE_BLOCKED: Advice(Severity.ERROR, "the restore, and all objects that use the cluster"),
+    Reason.CLUSTER_REFUSES_NAMESPACE: Advice(
+        Severity.ERROR, "the object, because its cluster doesn't allow its namespace"
+    ),
+    Reason.OUTSIDE_TENANT: Advice(
+        Severity.ERROR, "the object's use of names that the cluster doesn't assign to its namespace"
+    ),
     Reason.READ_ONLY: Advice(Severity.NOTE, "every change in Kafka, because Sluice only reads from this cluster"),
     Reason.KAFKA_UNREACHABLE: Advice(Severity.WARNING, "every change that needs Kafka"),
     Reason.KAFKA_REFUSED: Advice(Severity.ERROR, _SPEC),
@@ -101,7 +107,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes", _PODS
     ),
     Reason.CERTIFICATES_NOT_LOADED: Advice(Severity.ERROR, "the renewal of certificates and CAs", _PODS),
-    Reason.CERTIFICATE_REFUSED: Advice(Severity.ERROR, "the new certificate or CA; the present one stays in force"),
+    Reason.CERTIFICATE_REFUSED: Advice(Severity.ERROR, "the new certificate or CA; the current one remains in use"),
     Reason.WAITING_FOR_CERTIFICATE: Advice(Severity.WARNING, "the new certificate or CA", transient=True),
     Reason.MACHINE_LOST: Advice(Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes"),
     Reason.DISK_FAILED: Advice(Severity.ERROR, "rolling restarts, upgrades, and partitions on these nodes", _PODS),
@@ -132,7 +138,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.ROLLING: Advice(Severity.WARNING, _UNDER_WAY, _PODS, transient=True),
     Reason.ROLL_BLOCKED: Advice(Severity.ERROR, "the restart of the next node, and the latest change", _PODS),
     Reason.UPGRADING: Advice(Severity.WARNING, _UNDER_WAY, transient=True),
-    Reason.UPGRADE_PAUSED: Advice(Severity.ERROR, "the upgrade, because its first nodes can't be judged"),
+    Reason.UPGRADE_PAUSED: Advice(
+        Severity.ERROR, "the upgrade, because the health of the first upgraded nodes can't be assessed"
+    ),
     Reason.UPGRADE_ROLLING_BACK: Advice(Severity.ERROR, "the upgrade, because it failed and is being rolled back"),
     Reason.UPGRADE_ROLLED_BACK: Advice(
         Severity.ERROR,
@@ -140,7 +148,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "kubectl -n {namespace} get {plural}.sluice.dev {name} -o jsonpath='{{.status.upgrade}}'",
     ),
     Reason.IDENTITY_MISMATCH: Advice(
-        Severity.CRITICAL, "every change of the cluster, until its identity and its volumes match"
+        Severity.CRITICAL, "every change to the cluster, until its identity and its volumes match"
     ),
     Reason.VERSION_NOT_REACHABLE: Advice(Severity.ERROR, "the new version"),
     Reason.SCALE_DOWN_REFUSED: Advice(Severity.WARNING, "the removal of nodes"),
@@ -163,7 +171,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.REGISTRY_REFUSED: Advice(Severity.ERROR, _NEW_SCHEMA),
     Reason.HELD: Advice(
         Severity.NOTE,
-        "one change of the topic, or its deletion, until its last hold ends",
+        "a change to the topic, or its deletion, until its last hold ends",
         "kubectl get retentionholds.sluice.dev -A",
     ),
     Reason.IN_DELETION_WINDOW: Advice(
@@ -172,58 +180,80 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "kubectl -n {namespace} get deletedtopics.sluice.dev",
     ),
     Reason.BELOW_FLOOR: Advice(Severity.ERROR, _SPEC),
-    Reason.HOLD_BROKEN: Advice(Severity.CRITICAL, "nothing else, but records that were to be kept are lost"),
+    Reason.HOLD_BROKEN: Advice(Severity.CRITICAL, "nothing else, but records that should have been kept were deleted"),
     Reason.UNCONSUMED_AT_RISK: Advice(Severity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Severity.ERROR, "the group: it has missed records"),
     Reason.OPEN_TRANSACTION: Advice(Severity.WARNING, "consumers with read_committed, until the transaction ends"),
     Reason.DEAD_LETTERS_DELETED: Advice(Severity.WARNING, "a Redrive of the dead letters that Kafka has deleted"),
-    Reason.TIERED_STORAGE: Advice(Severity.WARNING, "the class's atMost: tiered storage may keep records for longer"),
-    Reason.UNSAFE_REPLICATION: Advice(Severity.WARNING, "spec.delivery: a broker's loss can lose acknowledged records"),
-    Reason.NOT_IDEMPOTENT: Advice(Severity.WARNING, "spec.delivery: records can be lost or reordered", _VERIFY),
-    Reason.NOT_TRANSACTIONAL: Advice(Severity.WARNING, "spec.delivery: records can be written twice", _VERIFY),
-    Reason.WRONG_PARTITIONER: Advice(Severity.WARNING, "the order of each key that two writers use", _VERIFY),
-    Reason.UNKNOWN_PARTITIONER: Advice(Severity.NOTE, "the check that each key has one partition", _VERIFY),
-    Reason.PARTITIONS_ADDED: Advice(Severity.NOTE, "the order of each key across the change", _VERIFY),
+    Reason.TIERED_STORAGE: Advice(
+        Severity.WARNING,
+        "the retention class's maximum retention (atMost), because tiered storage may keep records for longer",
+    ),
+    Reason.UNSAFE_REPLICATION: Advice(
+        Severity.WARNING, "the guarantee in spec.delivery: acknowledged records can be lost if a broker fails"
+    ),
+    Reason.NOT_IDEMPOTENT: Advice(
+        Severity.WARNING, "the guarantee in spec.delivery: records can be lost or reordered", _VERIFY
+    ),
+    Reason.NOT_TRANSACTIONAL: Advice(
+        Severity.WARNING, "the guarantee in spec.delivery: records can be written twice", _VERIFY
+    ),
+    Reason.WRONG_PARTITIONER: Advice(
+        Severity.WARNING, "the order of records for each key that two producers write", _VERIFY
+    ),
+    Reason.UNKNOWN_PARTITIONER: Advice(Severity.NOTE, "the check that each key is in only one partition", _VERIFY),
+    Reason.PARTITIONS_ADDED: Advice(
+        Severity.NOTE, "the order of each key's records from before and after partitions were added", _VERIFY
+    ),
     Reason.NO_EVIDENCE: Advice(Severity.NOTE, "the check of spec.delivery or spec.partitioner"),
     Reason.FUTURE_RECORDS: Advice(
-        Severity.WARNING, "records dated far ahead: Kafka keeps the records after them too long"
+        Severity.WARNING,
+        "timely deletion: records with timestamps far in the future make Kafka keep later records for too long",
     ),
-    Reason.LATE_RECORDS: Advice(Severity.WARNING, "records with old timestamps: Kafka deletes them early"),
-    Reason.BUDGET_BURNING: Advice(Severity.WARNING, "nothing yet, but the group's error budget won't last"),
+    Reason.LATE_RECORDS: Advice(
+        Severity.WARNING, "the full retention of records with old timestamps, which Kafka deletes early"
+    ),
+    Reason.BUDGET_BURNING: Advice(Severity.WARNING, "nothing yet, but the group's error budget will run out"),
     Reason.BUDGET_SPENT: Advice(Severity.WARNING, _NOTHING),
     Reason.NO_COMMITS: Advice(Severity.WARNING, "the group, in the partitions in which it commits nothing"),
     Reason.CANNOT_SLOW: Advice(Severity.WARNING, "backpressure: producers may outrun the group, or fill a disk"),
     Reason.SLOWED: Advice(Severity.WARNING, "this User's producers, which Kafka slows"),
     Reason.TOO_MANY_DEAD_LETTERS: Advice(Severity.WARNING, "records that the group has failed to process"),
-    Reason.DEAD_LETTERS_UNKNOWN: Advice(Severity.WARNING, "the limits of the group's dead letters"),
+    Reason.DEAD_LETTERS_UNKNOWN: Advice(Severity.WARNING, "the check of the group's dead-letter limits"),
     Reason.DEAD_LETTERS_DROPPED: Advice(
-        Severity.ERROR, "dead letters: records that the group fails to process leave no trace"
+        Severity.ERROR, "dead letters: Kafka keeps no record of what the group fails to process"
     ),
     Reason.UNSUPPORTED: Advice(Severity.ERROR, "the share group, or one of its settings"),
     Reason.SEARCHING: Advice(Severity.WARNING, _ERASURE, transient=True),
     Reason.COMPACTING: Advice(Severity.WARNING, _ERASURE, transient=True),
     Reason.EXPIRING: Advice(Severity.NOTE, _ERASURE),
-    Reason.KEY_NOT_FOUND: Advice(Severity.WARNING, "the erasure, if the topic has the key in another spelling"),
+    Reason.KEY_NOT_FOUND: Advice(
+        Severity.WARNING, "the erasure, if the topic contains the key with a different spelling"
+    ),
     Reason.WRITTEN_AGAIN: Advice(Severity.ERROR, _ERASURE),
     Reason.NOT_ERASED: Advice(Severity.ERROR, _ERASURE),
-    Reason.MAJORITY_IN_ONE_ZONE: Advice(Severity.WARNING, "nothing yet; if that zone fails, the whole cluster", _PODS),
+    Reason.MAJORITY_IN_ONE_ZONE: Advice(
+        Severity.WARNING, "nothing yet, but the whole cluster stops if that zone fails", _PODS
+    ),
     Reason.MAJORITY_ON_ONE_MACHINE: Advice(
-        Severity.WARNING, "nothing yet; if that machine fails, the whole cluster", _PODS
+        Severity.WARNING, "nothing yet, but the whole cluster stops if that Kubernetes node fails", _PODS
     ),
-    Reason.TOO_FEW_RACKS: Advice(Severity.WARNING, "nothing yet; if a zone fails, writes to these partitions"),
-    Reason.ZONES_UNKNOWN: Advice(Severity.NOTE, "nothing, but Sluice can't warn if one zone could stop the cluster"),
+    Reason.TOO_FEW_RACKS: Advice(Severity.WARNING, "nothing yet, but writes to these partitions stop if a zone fails"),
+    Reason.ZONES_UNKNOWN: Advice(
+        Severity.NOTE, "nothing, but Sluice can't warn you if the failure of one zone could stop the cluster"
+    ),
     Reason.PRINCIPAL_WITHOUT_USER: Advice(
-        Severity.WARNING, "nothing, but neither revoke nor spec.tenants reach these principals"
+        Severity.WARNING, "nothing, but the revoke command and spec.tenants have no effect on these principals"
     ),
-    Reason.PASSWORD_MISSING: Advice(Severity.ERROR, "changes of the User, and all clients of a new User"),
-    Reason.PASSWORD_REVOKED: Advice(Severity.ERROR, "clients that have the revoked password"),
+    Reason.PASSWORD_MISSING: Advice(Severity.ERROR, "changes to the User, and all clients of a new User"),
+    Reason.PASSWORD_REVOKED: Advice(Severity.ERROR, "clients that use the revoked password"),
     Reason.PASSWORD_REFUSED: Advice(Severity.ERROR, "clients that connect with the User's Secret"),
     Reason.RIGHTS_DIFFER: Advice(Severity.ERROR, "the rotation of the User's password"),
     Reason.ROLLOUT_STUCK: Advice(Severity.ERROR, "the restarts of the User's other clients"),
     Reason.WORKLOAD_NOT_FOUND: Advice(Severity.WARNING, "the restart of that client after a rotation"),
-    Reason.MANUAL_RESTART_NEEDED: Advice(Severity.ERROR, "that client, once its former credentials have ended"),
+    Reason.MANUAL_RESTART_NEEDED: Advice(Severity.ERROR, "that client, once its previous credentials stop working"),
     Reason.LAGGING: Advice(Severity.WARNING, _NOTHING),
-    Reason.LAG_UNKNOWN: Advice(Severity.WARNING, "nothing, but the group's lag isn't known", transient=True),
+    Reason.LAG_UNKNOWN: Advice(Severity.WARNING, "nothing, but the group's lag is unknown", transient=True),
     Reason.POSITION_OUT_OF_RANGE: Advice(Severity.ERROR, "the group: it may skip records, or stop"),
     Reason.OFFSETS_LOST: Advice(Severity.ERROR, "the group: it may skip or repeat records"),
     Reason.TOPIC_NOT_FOUND: Advice(
@@ -239,7 +269,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.SUSPENDED: Advice(Severity.NOTE, _REST, "kubectl sluice replay resume {name} -n {namespace}"),
     Reason.CANCELLED: Advice(Severity.NOTE, _REST),
     Reason.REVOKED: Advice(Severity.NOTE, _REST),
-    Reason.REFUSED: Advice(Severity.ERROR, "the replay: no position has been moved"),
+    Reason.REFUSED: Advice(Severity.ERROR, "the replay, which hasn't copied any records or moved any offsets"),
     Reason.WORKERS_NOT_STARTED: Advice(Severity.ERROR, _REST, _WORKERS),
     Reason.WORKER_FAILED: Advice(Severity.ERROR, _REST, _LOG),
     Reason.DEADLINE_EXCEEDED: Advice(Severity.ERROR, _REST),
@@ -368,7 +398,7 @@ def _diagnose_safeguards(key: Key, conditions: Mapping[str, Body], now: datetime
 
 def _diagnose_pause(body: Body, key: Key) -> Iterator[DoctorFinding]:
     if is_paused(body):
-        blocks = "every change of the object, and the renewal of its certificates"
+        blocks = "every change to the object, and the renewal of its certificates"
         yield DoctorFinding(
             Severity.WARNING,
             key,
@@ -388,8 +418,12 @@ def _diagnose_deletion(body: Body, key: Key, now: datetime) -> Iterator[DoctorFi
         return
     finalizers = list(body["metadata"].get("finalizers") or ())
     ready = [c for c in (body.get("status") or {}).get("conditions") or () if c["type"] == "Ready"]
-    detail = f"; its condition says: {ready[0].get('message', '')}" if ready and ready[0]["status"] != "True" else ""
-    what = f"it is being deleted; finalizers left: {', '.join(finalizers) or 'none'}{detail}"
+    detail = (
+        (f"; its Ready condition reports: {ready[0].get('message', '')}")
+        if ready and ready[0]["status"] != "True"
+        else ""
+    )
+    what = f"its deletion hasn't finished; remaining finalizers: {', '.join(finalizers) or 'none'}{detail}"
     blocks = "the deletion of its namespace, and a new object with its name"
     then = format_command("kubectl -n {namespace} get {plural}.sluice.dev {name} -o yaml", key)
     yield DoctorFinding(Severity.ERROR, key, "DeletionHangs", what, blocks, then, since)
@@ -419,7 +453,7 @@ def _diagnose_generation(body: Body, key: Key, ready: Body, now: datetime) -> It
     if changed is None or now - changed >= SOON:
         what = f"the operator has processed generation {observed} of its spec, but not yet {wanted}"
         then = "kubectl get deployments -A -l app.kubernetes.io/name=sluice"
-        yield DoctorFinding(Severity.WARNING, key, "Outdated", what, "the latest change of its spec", then, changed)
+        yield DoctorFinding(Severity.WARNING, key, "Outdated", what, "the latest change to its spec", then, changed)
 
 
 def _diagnose_reassignment(
@@ -442,7 +476,7 @@ def _diagnose_disks(body: Body, key: Key) -> Iterator[DoctorFinding]:
         if version["room"] != Room.ENOUGH:
             disk, _ = read(BrokerStorage, version)
             severity = Severity.ERROR if disk.room is Room.LOW else Severity.WARNING
-            blocks = "nothing yet; a broker whose disk is full stops"
+            blocks = "nothing yet, but a broker stops when its disk is full"
             then = format_command("kubectl -n {namespace} edit {plural}.sluice.dev {name}", key)
             yield DoctorFinding(severity, key, Reason.DISK_FILLING.value, warn_of_full_disk(disk), blocks, then)
 
@@ -452,7 +486,7 @@ def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFin
     status = body.get("status") or {}
     waiting = [node["name"] for node in status.get("nodes") or () if not node.get("current", True)]
     if waiting:
-        what = f"nodes wait for a restart ({', '.join(waiting)}): {ready.get('message', '')}"
+        what = f"nodes are waiting for a restart ({', '.join(waiting)}): {ready.get('message', '')}"
         blocks = "changes to these nodes from a new release of Sluice"
         then = format_command("kubectl sluice upgrade roll {name} -n {namespace}", key)
         yield DoctorFinding(Severity.NOTE, key, "RestartPostponed", what, blocks, then)

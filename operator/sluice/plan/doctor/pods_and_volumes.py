@@ -22,6 +22,7 @@ _RECENT: Final = timedelta(hours=1)
 """Time for which a container's termination is still reported after its restart."""
 _IMAGE: Final = frozenset({"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"})
 
+_ITS_NODE: Final = "the Kafka node that uses this volume"
 _AFTER_SCHEDULING: Final = "WaitForFirstConsumer"
 _ELSEWHERE: Final = ("volume node affinity conflict", "didn't match PersistentVolume's node affinity")
 """The scheduler's words, of older and newer releases, if no machine has both what the pod needs and its volume."""
@@ -86,7 +87,10 @@ def diagnose_missing_pod(
     if not any(pod["metadata"]["name"] == name for pod in pods):
         key = Key("Pod", namespace, name)
         stateful_set = name.rpartition("-")[0]
-        what = f"the pod doesn't exist, though StatefulSet {stateful_set} should have created it: its Events say why"
+        what = (
+            f"the pod doesn't exist, though StatefulSet {stateful_set} should have created it. Check the StatefulSet's"
+            " Events for the reason"
+        )
         then = f"kubectl -n {namespace} describe statefulset {stateful_set}"
         yield DoctorFinding(Severity.NOTE if new else Severity.ERROR, key, "NoPod", what, blocks, then)
 
@@ -97,19 +101,25 @@ def diagnose_volume(claim: Body, classes: Sequence[Body], now: datetime) -> Iter
     key = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
     then = f"kubectl -n {key.namespace} describe persistentvolumeclaim {key.name}"
     if (since := parse_time(meta.get("deletionTimestamp"))) is not None:
-        what = "it is being deleted: its data will be gone as soon as no pod uses it"
+        what = "it is being deleted: its data will be lost as soon as no pod uses it"
         yield DoctorFinding(
-            Severity.ERROR, key, "Terminating", what, "nothing yet, but its node will soon lose its data", then, since
+            Severity.ERROR,
+            key,
+            "Terminating",
+            what,
+            "nothing yet, but its Kafka node will soon lose its data",
+            then,
+            since,
         )
         return
     created = parse_time(meta.get("creationTimestamp"))
     if status.get("phase") == "Lost":
-        what = "its PersistentVolume is gone"
-        yield DoctorFinding(Severity.ERROR, key, "Lost", what, "its node", then, created)
+        what = "its PersistentVolume no longer exists"
+        yield DoctorFinding(Severity.ERROR, key, "Lost", what, _ITS_NODE, then, created)
     elif status.get("phase") != "Bound":
         late = created is None or now - created >= _STARTS
         what = f"it has no volume yet: {explain_unbound_claim(claim, classes)}"
-        yield DoctorFinding(Severity.ERROR if late else Severity.NOTE, key, "NotBound", what, "its node", then, created)
+        yield DoctorFinding(Severity.ERROR if late else Severity.NOTE, key, "NotBound", what, _ITS_NODE, then, created)
     for condition in status.get("conditions") or ():
         if condition["type"] in ("FileSystemResizePending", "Resizing") and condition["status"] == "True":
             what = condition.get("message") or "it is being resized"
@@ -125,7 +135,7 @@ def diagnose_lost_volume(claim: Body, disks: Sequence[Body], machines: Sequence[
     for disk in (disk for disk in disks if disk["metadata"]["name"] == name):
         if (where := describe_lost_machines(volume_machine_labels(disk), machines)) is not None:
             key = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
-            yield DoctorFinding(Severity.ERROR, key, "MachineLost", f"its volume is on {where}", "its node", then)
+            yield DoctorFinding(Severity.ERROR, key, "MachineLost", f"its volume is on {where}", _ITS_NODE, then)
 
 
 def diagnose_machine(node: Body, pods: Sequence[Body]) -> Iterator[DoctorFinding]:
@@ -222,13 +232,13 @@ def explain_unbound_claim(claim: Body, classes: Sequence[Body]) -> str:
     name = (claim.get("spec") or {}).get("storageClassName")
     if not name:
         return (
-            "it names no StorageClass, and the cluster has no default one. Mark one of `kubectl get "
-            "storageclass` as default with the annotation storageclass.kubernetes.io/is-default-class=true, "
-            "and Kubernetes uses it for the claim"
+            "it specifies no StorageClass, and the Kubernetes cluster has no default class. Choose a class from"
+            " `kubectl get storageclass` and mark it as the default with the annotation"
+            " storageclass.kubernetes.io/is-default-class=true. Kubernetes then uses that class for the claim"
         )
     if classes and all(body["metadata"]["name"] != name for body in classes):
         return f"there is no StorageClass {name}. Create it, or delete the cluster and set another storageClassName"
-    return f"StorageClass {name} hasn't created it"
+    return f"StorageClass {name} hasn't provisioned one"
 
 
 def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[Body]) -> Iterator[DoctorFinding]:
@@ -247,10 +257,10 @@ def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[B
         if meta["name"] in names and class_name in at_once:
             about = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
             what = (
-                f"its volume is in a place where its pod may not run, because StorageClass {class_name} creates "
-                "volumes before pods are scheduled. With zones or a rack, use a class with volumeBindingMode "
-                f"{_AFTER_SCHEDULING}"
+                f"its volume is in a location where its pod isn't allowed to run, because StorageClass {class_name}"
+                " creates volumes before pods are scheduled. With zones or a rack, use a class with volumeBindingMode"
+                f" {_AFTER_SCHEDULING}"
             )
             then = f"kubectl describe storageclass {class_name}"
             since = parse_time(meta.get("creationTimestamp"))
-            yield DoctorFinding(Severity.ERROR, about, "WrongZone", what, "its node", then, since)
+            yield DoctorFinding(Severity.ERROR, about, "WrongZone", what, _ITS_NODE, then, since)

@@ -38,13 +38,16 @@ def diagnose_webhook(cluster: Key, refusal: str | None) -> Iterator[DoctorFindin
     if failed := WEBHOOK_NOT_REACHED.search(refusal):
         what = (
             f"the API server can't call the operator's webhook: {failed[1]}. If the operator is ready, open the"
-            " webhook's port in firewalls and meshes, or set hostNetwork in the chart"
+            " webhook's port in your firewalls and service meshes, or set hostNetwork in the chart"
         )
         blocks = f"{GUARDED_ACTIONS}; other objects are accepted without validation"
         then = "kubectl get pods,endpointslices -A -l app.kubernetes.io/name=sluice -o wide"
         yield DoctorFinding(Severity.ERROR, about, "WebhookUnreachable", what, blocks, then)
     else:
-        what = f"the dry run of a Topic, which tries the operator's webhook, was refused: {refusal}"
-        blocks = "nothing, but a webhook that is out of reach can't be found"
+        what = (
+            "the doctor couldn't test the operator's webhook, because the API server rejected its dry run of creating"
+            f" a Topic: {refusal}"
+        )
+        blocks = "nothing, but the doctor can't check whether the webhook is reachable"
         then = f"kubectl auth can-i create topics.sluice.dev -n {cluster.namespace}"
         yield DoctorFinding(Severity.NOTE, about, "WebhookNotTried", what, blocks, then)

@@ -52,9 +52,9 @@ def _list_retentions(body: Body) -> list[Body]:
 def describe_start_at_end(group: str, places: Sequence[TopicPartition], snapshot: str | None) -> str:
     """The warning that a group goes to the end. ``snapshot`` has the offsets that would have been restored."""
     return (
-        f"{_describe_loss(group, places)}. So that no record is delivered twice, Sluice commits the end there, and the"
-        f" group skips the records that it hadn't read. If its consumers can take repeats, rewind it"
-        f"{f' to snapshot:{snapshot}' if snapshot else ''} with --allow-repeats-in"
+        f"{_describe_loss(group, places)}. To avoid delivering records twice, Sluice moves the group to the end of"
+        " these partitions, so the group skips any unread records. If its consumers can handle duplicates, rewind"
+        f" it{f' to snapshot:{snapshot}' if snapshot else ''} with --allow-repeats-in"
     )
 
 
@@ -63,12 +63,13 @@ def describe_needed_decision(group: str, places: Sequence[TopicPartition], snaps
     repeat = (
         f"rewind the group to snapshot:{snapshot} with --allow-repeats-in"
         if snapshot
-        else "remove spec.delivery from the Topic until the group has its offsets"
+        else "remove spec.delivery from the Topic until the group has committed offsets again"
     )
     return (
-        f"{_describe_loss(group, places)}. An earlier offset would repeat records, and at the end untilConsumedBy would"
-        f" delete records that the group hasn't read, so Sluice commits neither. If its consumers can take repeats,"
-        f" {repeat}. Otherwise commit its offsets with kafka-consumer-groups.sh --reset-offsets before they start"
+        f"{_describe_loss(group, places)}. Sluice doesn't commit an offset, because an earlier offset would deliver"
+        " records twice, and the end offset would let untilConsumedBy delete records that the group hasn't read. If"
+        f" the consumers can handle duplicates, {repeat}. Otherwise, set the group's offsets with"
+        " kafka-consumer-groups.sh --reset-offsets before the consumers start"
     )
 
 
@@ -76,7 +77,10 @@ def describe_exception(names: Sequence[str]) -> str:
     """The sentence that follows another message about lost offsets; empty without topics that forbid repeats."""
     if not names:
         return ""
-    return f". But {name_items('topic', names, 'have')} delivery: AtMostOnce, so there Sluice commits only the end"
+    return (
+        f". However, {name_items('topic', names, 'have')} delivery: AtMostOnce, so Sluice commits the end offsets"
+        " there instead"
+    )
 
 
 def warn_of_restored_groups(names: Sequence[str]) -> list[str]:
@@ -84,15 +88,15 @@ def warn_of_restored_groups(names: Sequence[str]) -> list[str]:
     if not names:
         return []
     return [
-        f"{name_items('topic', names, 'have')} delivery: AtMostOnce, and groups get their offsets of the restore point,"
-        " so they repeat the records that they have consumed since. To avoid that, rewind them to Latest before their"
-        " consumers start"
+        f"{name_items('topic', names, 'have')} delivery: AtMostOnce, but the restore resets consumer groups to their"
+        " offsets at the restore point, so they will receive the records that they consumed after it again. To avoid"
+        " duplicates, rewind the groups to Latest before their consumers start"
     ]
 
 
 def _describe_loss(group: str, places: Sequence[TopicPartition]) -> str:
     topics = name_items("topic", sorted({place.topic for place in places}), "have")
     return (
-        f"group {group} has no offset in {describe_partitions(places)}, where it may have read before, and {topics}"
-        " delivery: AtMostOnce"
+        f"group {group} has no committed offset in {describe_partitions(places)}, although it may have consumed"
+        f" records there before, and {topics} delivery: AtMostOnce"
     )

@@ -230,8 +230,8 @@ def find_own_topic_problem(letters: str | None, consumed: Sequence[str]) -> str 
     if letters is None or letters not in consumed:
         return None
     return (
-        f"deadLetters.topic {letters} is also in spec.topics, so every record that the group is to consume counts as a"
-        " dead letter: set another topic for dead letters, or remove it from spec.topics"
+        f"deadLetters.topic {letters} is also in spec.topics, so every record in it would be counted as a dead letter:"
+        " use a separate topic for dead letters, or remove this topic from spec.topics"
     )
 
 
@@ -268,9 +268,11 @@ def explain_hidden_records(cluster: Cluster, namespace: str, topic: str, owner: 
         return None
     if cluster.spec.external is not None:
         return (
-            f"Sluice would read them with the credentials of {cluster.key}, for another namespace. To see them,"
+            f"Sluice doesn't use the credentials of {cluster.key} to read records for another namespace. To see them,"
             f" make {namespace} a tenant of the cluster"
         )
     if owner != namespace:
-        return f"namespace {namespace} doesn't own topic {topic}. To see them, create its Topic in this namespace"
+        return (
+            f"namespace {namespace} doesn't own topic {topic}. To see them, create the Topic object in this namespace"
+        )
     return None

@@ -26,7 +26,7 @@ def explain_protected_group(group: ConsumerGroup, origin: GroupOrigin | None) ->
     if origin is GroupOrigin.CREATED or group.spec.allow_removal_of == name:
         return None
     why = "it existed before this object" if origin else "Sluice hasn't recorded whether it existed before this object"
-    return f"{why}, and spec.allowRemovalOf isn't {name}"
+    return f"{why}, and spec.allowRemovalOf isn't set to {name}"
 
 
 def explain_kept_group(
@@ -39,9 +39,9 @@ def explain_kept_group(
         elsewhere: those that claim this group id through other MessagingClusters.
     """
     if group.status.group_id != group_id(group) or group.status.cluster_id != cluster_id:
-        return "this object hasn't managed it in the Kafka that its cluster points to now"
+        return "this object has never managed it in the Kafka cluster that the MessagingCluster currently points to"
     same_kafka = [body for body in elsewhere if (body.get("status") or {}).get("clusterId") == cluster_id]
     for body in (*of_cluster, *same_kafka):
         if "deletionTimestamp" not in body["metadata"] and name_in_kafka(body) == group_id(group):
-            return f"{key_of(body)} names it, too"
+            return f"{key_of(body)} also refers to it"
     return explain_protected_group(group, group.status.origin)

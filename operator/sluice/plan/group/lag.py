@@ -52,12 +52,13 @@ class UnknownLag(Enum):
     """A lasting reason that a lag isn't known, with its message."""
 
     COMMIT = (
-        "the lag in {} isn't known: the group has no committed offset there, so its clients' auto.offset.reset decides"
-        " whether they read the records that it has. Many clients commit in a partition only after its next record"
+        "the lag in {} is unknown, because the group has no committed offset there, and whether it reads the existing"
+        " records depends on the consumers' auto.offset.reset. Many clients commit an offset only after a new record"
+        " arrives"
     )
     TIMESTAMP = (
-        "the age of the next record in {} isn't known: the record has no timestamp, and Sluice didn't see it arrive."
-        " Have its producer set timestamps, or set message.timestamp.type: LogAppendTime on the topic"
+        "the age of the next record in {} is unknown, because the record has no timestamp and Sluice didn't see it"
+        " arrive. Configure the producer to set timestamps, or set message.timestamp.type: LogAppendTime on the topic"
     )
 
 
@@ -141,7 +142,7 @@ def assess_lag(objective: LagObjective, lags: Lags, before: str = "") -> LagVerd
         message = "; ".join(filter(None, sentences))
         worst = max(lags, key=lambda place: (lags[place].seconds or 0.0, lags[place].records or 0))
         if lags[worst].blocked:
-            message += f"; a producer's open transaction holds the group up in topic {worst.topic}"
+            message += f"; the group is waiting for a producer's open transaction in topic {worst.topic}"
         return LagVerdict(False, Reason.LAGGING, message, above="lag is above" in message)
     doubtful = [place for place, lag in lags.items() if lag.records is None or lag.seconds is None or not lag.in_range]
     if strays := sorted({place.topic for place in doubtful if not lags[place].in_range}):
@@ -150,12 +151,12 @@ def assess_lag(objective: LagObjective, lags: Lags, before: str = "") -> LagVerd
         if (missing := lags[place].missing) is not None and (lags[place].records is None or seconds is not None):
             return LagVerdict(None, Reason.LAG_UNKNOWN, missing.value.format(place))
         if lags[place].records is None and (records is not None or lags[place].seconds is None):
-            message = f"the lag in {place} isn't known: the partition doesn't exist, or has no leader that answers"
+            message = f"the lag in {place} is unknown, because the partition doesn't exist or has no reachable leader"
             return LagVerdict(None, Reason.LAG_UNKNOWN, message)
         if lags[place].seconds is None and seconds is not None:
             message = (
-                f"the age of the next record in {place} isn't known yet. If that lasts, give Sluice's user the right"
-                " Read on the topic"
+                f"the age of the next record in {place} isn't known yet. If this persists, grant Sluice's Kafka user"
+                " the Read ACL on the topic"
             )
             return LagVerdict(None, Reason.LAG_UNKNOWN, message)
     return _WITHIN
@@ -206,10 +207,9 @@ def _sentence(
 def describe_out_of_range(topics: Sequence[str]) -> str:
     """The explanation for committed offsets that are out of range in these topics."""
     return (
-        f"committed offsets don't match the records of topic {' and topic '.join(topics)}: it was deleted "
-        "and created again, or records were deleted before the group consumed them. The clients' "
-        "auto.offset.reset decides where they continue there, unless you set the group's offsets while "
-        "it is stopped"
+        f"the group's committed offsets are out of range in topic {' and topic '.join(topics)}. Either the topic was"
+        " deleted and created again, or records were deleted before the group consumed them. The consumers'"
+        " auto.offset.reset determines where they continue, unless you stop them and set the group's offsets"
     )
 
 

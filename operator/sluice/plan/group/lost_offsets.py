@@ -147,60 +147,67 @@ def describe_restored_offsets(
     ``hidden``: topics that Sluice may not describe. ``unsaved``: those whose lost offsets aren't in the snapshot.
     """
     age = describe_duration(now - datetime.fromisoformat(snapshot.taken_at))
-    left_out = f". Offsets in {name_items('topic', hidden)} stay lost: Kafka refuses to describe them" if hidden else ""
+    left_out = (
+        (f". Offsets in {name_items('topic', hidden)} can't be restored, because Sluice isn't allowed to describe them")
+        if hidden
+        else ""
+    )
     left_out += (
-        f". Offsets in {name_items('topic', unsaved)} stay lost: the snapshot doesn't have them" if unsaved else ""
+        f". Offsets in {name_items('topic', unsaved)} can't be restored, because they aren't in the snapshot"
+        if unsaved
+        else ""
     )
     return (
-        f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted: Sluice restores them from "
-        f"snapshot {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The snapshot is "
-        f"{age} old, and the group repeats the records that it has consumed since{left_out}"
+        f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, so Sluice is restoring them"
+        f" from snapshot {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The"
+        f" snapshot is {age} old, and the group will receive the records that it has consumed since then"
+        f" again{left_out}"
     )
 
 
 def describe_failed_restore(snapshot: Snapshot, lost: Positions, why: str) -> str:
     """The message about offsets that can't be committed again now."""
     return (
-        f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, and Sluice can't restore them: "
-        f"{why}. Members that start there follow their auto.offset.reset. Stop them, and rewind the group to"
-        f" snapshot:{snapshot.name}"
+        f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, and Sluice can't restore them:"
+        f" {why}. Consumers that start in these partitions use their auto.offset.reset. Stop the consumers, and rewind"
+        f" the group to snapshot:{snapshot.name}"
     )
 
 
 def describe_deleted_group(snapshot: Snapshot, active_at: datetime, retention: timedelta) -> str:
     """The message about a group that somebody deleted."""
     return (
-        f"somebody deleted the offsets of group {snapshot.group}. They can't have expired: the group was in use after"
-        f" {format_time(active_at)}, and Kafka keeps offsets for {describe_duration(retention)}. The group starts like "
-        f"a new group. To get its offsets back, rewind it to snapshot:{snapshot.name}"
+        f"someone deleted the offsets of group {snapshot.group}. They can't have expired, because the group was in use"
+        f" after {format_time(active_at)}, and Kafka keeps offsets for {describe_duration(retention)}. The group"
+        f" starts like a new group. To get its offsets back, rewind it to snapshot:{snapshot.name}"
     )
 
 
 def describe_unsaved_offsets(names: Sequence[str]) -> str:
     """The message about vanished offsets that the newest snapshot lacks."""
     return (
-        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, and its newest snapshot "
-        "doesn't have them. So it starts there like a new group. If its consumers had come to another place, "
-        "rewind the group"
+        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, and its newest snapshot"
+        " doesn't contain them, so the group starts there like a new group. If the consumers should continue from a"
+        " different offset, rewind the group"
     )
 
 
 def describe_damaged_snapshots(names: Sequence[str], topic: str) -> str:
     """The message about records that have the keys of a group's snapshots, and other values."""
     return (
-        f"Sluice can't read {name_items('snapshot', names)}, and uses the group's other snapshots: somebody else has"
-        f" written to topic {topic}. Allow only Sluice to write there"
+        f"Sluice can't read {name_items('snapshot', names)}, because another client has written to topic {topic}."
+        " Sluice uses the group's other snapshots instead. Allow only Sluice to write to this topic"
     )
 
 
 def describe_unprotected(names: Sequence[str], *, scheduled: bool) -> str:
     """The message about lost offsets of a group that has no snapshot to restore them from."""
     remedy = (
-        "Kafka has no snapshot to restore them from: see the condition SnapshotsTaken"
+        "There is no snapshot to restore them from: see the SnapshotsTaken condition"
         if scheduled
-        else "To have expired offsets restored in future, set spec.snapshots"
+        else "To have expired offsets restored in the future, set spec.snapshots"
     )
     return (
-        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, so it starts there like a "
-        f"new group. {remedy}"
+        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, so the group starts there"
+        f" like a new group. {remedy}"
     )

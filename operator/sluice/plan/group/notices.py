@@ -66,9 +66,9 @@ def moved_to_start_notice(positions: Positions, ends: AllEnds, former: Iterable[
     records += sum(earlier.records or 0 for earlier in former)
     topics = name_items("topic", sorted({place.topic for place in positions}))
     message = (
-        f"up to {format_count(records, 'record', 'were')} deleted before the group consumed them, most recently in "
-        f"{topics}. Sluice moves the group to the first record that is left, so that its consumers skip no other. "
-        "Start the consumers, or keep records for longer"
+        f"up to {format_count(records, 'record', 'were')} deleted before the group consumed them, most recently in"
+        f" {topics}. Sluice moves the group to the first remaining record, so that the consumers don't skip any more"
+        " records. Start the consumers, or increase the retention"
     )
     return new_notice(Reason.POSITION_OUT_OF_RANGE, message, now, loss=loses_records(positions, ends), records=records)
 
@@ -105,10 +105,10 @@ def warn_of_member_starts(
     if not unsafe:
         return None
     return (
-        f"the group had members when {describe_partitions([place for place in added if place.topic in unsafe])} "
-        "appeared, so Kafka accepted no start position from Sluice. A member with auto.offset.reset=latest, the "
-        "default, skips the records that arrived there before it noticed. Set auto.offset.reset=earliest in the "
-        "consumers. To read skipped records, rewind the group"
+        f"the group had members when {describe_partitions([place for place in added if place.topic in unsafe])}"
+        " appeared, so Sluice couldn't commit a start position there. Consumers with auto.offset.reset=latest, which"
+        " is the default, skip the records that arrive before they discover a new partition. Set"
+        " auto.offset.reset=earliest in the consumers. To read skipped records, rewind the group"
     )
 
 
@@ -122,18 +122,19 @@ def warn_of_repeated_start(
     if not old or spec.is_share:
         return None
     return (
-        f"the group has no offset in {describe_partitions(sorted(old))}: its consumers have never committed there, or "
-        f"the offsets have expired. Sluice commits the start position (from: {spec.start_position.from_.value}). If "
-        "the consumers had come to another place, rewind the group"
+        f"the group has no committed offset in {describe_partitions(sorted(old))}, either because its consumers have"
+        " never committed there or because the offsets have expired. Sluice commits the start position (from:"
+        f" {spec.start_position.from_.value}). If the consumers should continue from a different offset, rewind the"
+        " group"
     )
 
 
 def warn_of_earliest_start(kept: Sequence[TopicPartition]) -> str:
     """The warning about partitions in which ``from: Latest`` gives way to ``untilConsumedBy``."""
     return (
-        f"the group has no offset in {describe_partitions(kept)}, where records are kept until it has consumed them"
-        " (untilConsumedBy). So Sluice starts it at the first record there, in spite of from: Latest, and the group may"
-        " repeat records. To skip them, rewind the group"
+        f"the group has no committed offset in {describe_partitions(kept)}, where records are kept until the group has"
+        " consumed them (untilConsumedBy). Sluice therefore ignores from: Latest and starts the group at the first"
+        " record, so the group may receive records again. To skip them, rewind the group"
     )
 
 
@@ -145,15 +146,15 @@ def describe_recreated_topics(
         return None
     ids = ", ".join(topics[name].id for name in names[:3])
     return (
-        f"{name_items('topic', names, 'were')} deleted and created again (now with id {ids}). The group's former "
-        "offsets there aren't restored: they belong to other records"
+        f"{name_items('topic', names, 'were')} deleted and created again (now with id {ids}). Sluice doesn't restore"
+        " the group's previous offsets there, because they refer to the deleted records"
     )
 
 
 def describe_unlisted_topics(names: Sequence[str]) -> str:
     """The message about topics with offsets of the group that its ConsumerGroup doesn't name."""
     return (
-        f"the group also has offsets in {name_items('topic', names)}, outside of spec.topics. There Sluice measures no "
-        "lag, commits no start position, and restores offsets only when the whole group has expired. Complete "
-        "spec.topics, or delete these offsets"
+        f"the group also has offsets in {name_items('topic', names)}, outside of spec.topics. For topics that aren't"
+        " listed, Sluice doesn't measure lag or commit a start position, and it restores offsets only if the whole"
+        " group has expired. Add the topics to spec.topics, or delete these offsets"
     )

@@ -35,7 +35,7 @@ def group_readiness(
             Reason.TOPIC_NOT_FOUND,
             f"topic {missing[0]} doesn't exist"
             + (f" ({len(missing) - 1} more {is_or_are(len(missing) - 1)} missing)" if len(missing) > 1 else "")
-            + ": create it, or correct spec.topics. Start positions are committed as soon as it is there",
+            + ": create it, or correct spec.topics. Sluice commits the start position as soon as the topic exists",
         )
     if withheld:
         return Readiness(Reason.READ_ONLY, withheld)
@@ -46,10 +46,15 @@ def group_readiness(
     why = (
         "startPosition.from is Client"
         if spec.start_position.from_ is StartFrom.CLIENT
-        else "the group has members, so Kafka accepts no start position from Sluice"
+        else "the group has members, so Sluice can't commit a start position"
     )
     if spec.is_share:
-        return Readiness(Reason.READY, f"{why}: in partitions without a start offset, share.auto.offset.reset decides")
+        return Readiness(
+            Reason.READY,
+            f"{why}: in partitions without a start offset, share.auto.offset.reset determines where the group starts",
+        )
     return Readiness(
-        Reason.READY, f"{why}: in partitions without a committed offset, its members' auto.offset.reset decides"
+        Reason.READY,
+        f"{why}: in partitions without a committed offset, the consumers' auto.offset.reset determines where they"
+        " start",
     )

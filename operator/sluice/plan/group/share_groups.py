@@ -19,7 +19,10 @@ TOPIC_SWITCH: Final = "errors.deadletterqueue.group.enable"
 """Configuration of a topic that share groups may write dead letters to."""
 BROKER_PREFIX: Final = "errors.deadletterqueue.topic.name.prefix"
 DEFAULT_PREFIX: Final = "dlq."
-TOO_OLD: Final = "this Kafka has no share groups that Sluice can manage: upgrade it to Kafka 4.2, or delete this object"
+TOO_OLD: Final = (
+    "this Kafka cluster is too old for Sluice to manage share groups: upgrade to Kafka 4.2 or later, or delete this"
+    " object"
+)
 
 _RESET: Final = "share.auto.offset.reset"
 _DELIVERIES: Final = "share.delivery.count.limit"
@@ -129,11 +132,11 @@ def plan_settings(
 def explain_wrong_type(spec: ConsumerGroupSpec, name: str, protocol: str) -> str | None:
     """The reason to refuse an object whose group has another type in Kafka, or None."""
     if not spec.is_share and protocol == SHARE:
-        return f"{name} is a share group: delete this object, and apply it with type: Share"
+        return f"{name} is a share group: delete this object, and create it again with type: Share"
     if spec.is_share and protocol not in (SHARE, NO_GROUP):
         return (
-            f"group {name} exists in Kafka, and isn't a share group: delete it there (kafka-consumer-groups.sh"
-            " --delete), or create a ConsumerGroup with another spec.groupId"
+            f"group {name} already exists in Kafka, but isn't a share group: delete it in Kafka"
+            " (kafka-consumer-groups.sh --delete), or create a ConsumerGroup with another spec.groupId"
         )
     return None
 
@@ -146,8 +149,8 @@ def describe_config_change(key: str, value: str | None) -> str:
 def describe_unknown_key(key: str) -> str:
     """The message for a key that a Kafka doesn't have."""
     return (
-        f"{FIELDS[key]} has no effect, because this Kafka has no group setting {key}: upgrade to Kafka"
-        f" {_SINCE.get(key, '4.2')}, or remove the field"
+        f"{FIELDS[key]} has no effect, because this Kafka cluster doesn't support the group setting {key}: upgrade to"
+        f" Kafka {_SINCE.get(key, '4.2')}, or remove the field"
     )
 
 
@@ -161,13 +164,18 @@ def explain_lost_dead_letters(topic: str, level: int, switch: ConfigValue | None
         prefix: the brokers' `BROKER_PREFIX`.
     """
     if level < DEAD_LETTER_LEVEL:
-        why = f"its feature {FEATURE} is {level}: finalize the upgrade to Kafka 4.4, which raises it to 2"
+        why = (
+            f"the cluster's {FEATURE} feature level is {level}: finalize the upgrade to Kafka 4.4, which raises it to 2"
+        )
     elif not topic.startswith(prefix):
-        why = f"the name doesn't begin with {prefix!r} (the brokers' {BROKER_PREFIX}): choose such a topic"
+        why = (
+            f"the topic's name doesn't start with {prefix!r} (the brokers' {BROKER_PREFIX}): choose a name with this"
+            " prefix"
+        )
     elif switch is None:
         why = f'the topic doesn\'t exist: create it with {TOPIC_SWITCH}: "true" in its config'
     elif (switch.value or "").strip().lower() != "true":
-        why = f'the topic isn\'t enabled for them: set {TOPIC_SWITCH}: "true" in its config'
+        why = f'the topic isn\'t enabled for dead letters: set {TOPIC_SWITCH}: "true" in its config'
     else:
         return None
     return f"Kafka drops the group's dead letters instead of writing them to topic {topic}, because {why}"

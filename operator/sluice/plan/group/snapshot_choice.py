@@ -31,7 +31,7 @@ def refuse_unknown_snapshot(name: str) -> NoSnapshot:
     """The refusal for a snapshot name that doesn't exist in the namespace, with the remedy."""
     return NoSnapshot(
         f"snapshot {name} doesn't exist in this namespace, or is damaged: use a name that kubectl sluice group"
-        " snapshots lists, or the one in status.rewind.snapshot of a Rewind"
+        " snapshots lists, or the name in status.rewind.snapshot of a Rewind"
     )
 
 
@@ -47,21 +47,21 @@ def find_snapshot_by_time(
     if not own:
         return NoSnapshot(
             f"group {wanted.group} has no snapshot in this namespace. Snapshots belong to the namespace of the group's"
-            " ConsumerGroup: create the ReplayJob there, or use the times of records (time) instead"
+            " ConsumerGroup: create the ReplayJob there, or use a record timestamp (time) instead"
         )
     earlier = [snapshot for snapshot in own if _taken(snapshot) <= time]
     if not earlier:
         return NoSnapshot(
             f"the oldest snapshot of group {wanted.group} is {own[0].name}, which was taken"
-            f" {describe_duration(_taken(own[0]) - time)} after {format_rfc3339(time)}: name that snapshot, or use the "
-            "times of records (time) instead"
+            f" {describe_duration(_taken(own[0]) - time)} after {format_rfc3339(time)}: specify that snapshot by name,"
+            " or use a record timestamp (time) instead"
         )
     distance = time - _taken(earlier[-1])
     if distance / timedelta(milliseconds=1) > milliseconds(wanted.within):
         return NoSnapshot(
-            f"the last snapshot of group {wanted.group} before {format_rfc3339(time)} is {earlier[-1].name}, which was "
-            f"taken {describe_duration(distance)} earlier, and snapshotAt.within allows "
-            f"{in_short(milliseconds(wanted.within))}: name that snapshot, or raise snapshotAt.within"
+            f"the last snapshot of group {wanted.group} before {format_rfc3339(time)} is {earlier[-1].name}, which was"
+            f" taken {describe_duration(distance)} earlier, but snapshotAt.within allows only"
+            f" {in_short(milliseconds(wanted.within))}: specify that snapshot by name, or increase snapshotAt.within"
         )
     return earlier[-1]
 
@@ -70,12 +70,15 @@ def describe_chosen_snapshot(snapshot: Snapshot, time: datetime) -> str:
     """The sentence of a plan that says which snapshot stands for a time, and how far it is from it."""
     distance = to_utc(time) - _taken(snapshot)
     sentence = (
-        f"snapshot {snapshot.name} is used as the position of group {snapshot.group} at "
-        f"{format_rfc3339(to_utc(time))}: it was taken "
-        f"{f'{describe_duration(distance)} earlier' if distance else 'at that time'}"
+        f"snapshot {snapshot.name} is used for the offsets of group {snapshot.group} at"
+        f" {format_rfc3339(to_utc(time))}: it was taken"
+        f" {f'{describe_duration(distance)} earlier' if distance else 'at that time'}"
     )
     return (
-        f"{sentence}; where Rewinds had moved the group by then, their goals are used" if snapshot.rewound else sentence
+        f"{sentence}; in partitions where a Rewind moved the group between the snapshot and that time, the Rewind's"
+        " offsets are used instead"
+        if snapshot.rewound
+        else sentence
     )
 
 
@@ -91,9 +94,9 @@ def explain_deleted_records(snapshot: Snapshot, starts: Mapping[TopicPartition, 
         return None
     offsets = sum(starts[place] - snapshot.positions[place] for place in gone)
     return (
-        f"Kafka has deleted records that follow snapshot {snapshot.name} ({format_count(offsets, 'offset')} in"
-        f" {describe_partitions(gone)}): choose a later snapshot, or set {field}: Skip (--skip-expired) to start at "
-        "the first records that are left"
+        f"Kafka has deleted records that come after the offsets in snapshot {snapshot.name}"
+        f" ({format_count(offsets, 'offset')} in {describe_partitions(gone)}): choose a later snapshot, or set"
+        f" {field}: Skip (--skip-expired) to start at the first remaining records"
     )
 
 

@@ -24,7 +24,9 @@ from sluice.plan.times import format_time
 LEAD: Final = timedelta(seconds=30)
 """A period's snapshot is due two scans early, so that the one for 14:00 has no offset that was committed later."""
 MANUAL_KEPT: Final = 20
-NONE_OF_SHARE_GROUPS: Final = "no snapshot is taken, because a share group has no committed offsets"
+NONE_OF_SHARE_GROUPS: Final = (
+    "Sluice can't take snapshots of a share group, because share groups have no committed offsets"
+)
 _REQUEST_LENGTH: Final = 200
 
 

@@ -94,10 +94,11 @@ def explain_stuck(stuck: Sequence[StuckPartition], waits: Waits) -> tuple[Reason
     if waits[TopicPartition(first.topic, first.partition)].blocked:
         return Reason.OPEN_TRANSACTION, (
             f"the group {where} in {first.topic}-{first.partition} since {format_time(first.since)}{more}, because a"
-            " producer's transaction is open there: consumers with isolation.level=read_committed wait until it ends."
-            " If it lasts longer than the producer intends, find it with kafka-transactions.sh describe-producers"
+            " producer has an open transaction there. Consumers with isolation.level=read_committed wait until the"
+            " transaction ends. If it has been open for too long, find the producer with kafka-transactions.sh"
+            " describe-producers"
         )
     return Reason.NO_COMMITS, (
-        f"the group {where} in {first.topic}-{first.partition} since {format_time(first.since)}, while records"
-        f" arrive{more}: look in the log of the partition's consumer for a record at which it fails"
+        f"the group {where} in {first.topic}-{first.partition} since {format_time(first.since)}, although new records"
+        f" are arriving{more}: check the log of the partition's consumer for a record that it fails to process"
     )

@@ -80,7 +80,7 @@ def explain_undeclarable(key: str, value: str, replicas: int) -> str | None:
     if key == _MIN_ISR and not re.fullmatch(r"[1-9][0-9]{0,4}", value):
         return "set a whole number, at least 1"
     if key == _MIN_ISR and int(value) > replicas:
-        return f"{value} is more than the topic has replicas"
+        return f"{value} is more than the topic's number of replicas"
     return None
 
 

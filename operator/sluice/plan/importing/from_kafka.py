@@ -73,7 +73,7 @@ class Importer:
     def run(self) -> Conversion:
         """Convert the whole inventory into manifests and a report."""
         for what, why in self._inventory.unread.items():
-            self.made.left_out.append(f"{what}: not read: {why}")
+            self.made.left_out.append(f"{what} couldn't be read: {why}")
         self._import_topics()
         self._import_users()
         self._import_groups()
@@ -88,9 +88,9 @@ class Importer:
             if names and tenant != self._namespace:
                 self.made.of_tenants.append(
                     f"{join_some(names)}: the prefix {prefix!r} belongs to namespace {tenant}, whose own objects would"
-                    f" report Conflict. To give it a Topic or ConsumerGroup, set metadata.namespace to {tenant} and"
-                    f" spec.clusterRef.namespace to {self._namespace}. A User can adopt a principal only in"
-                    f" {self._namespace}, where no prefix limits it"
+                    " report Conflict. To move a Topic or ConsumerGroup to that namespace, set metadata.namespace to"
+                    f" {tenant} and spec.clusterRef.namespace to {self._namespace}. A User can adopt an existing"
+                    f" principal only in namespace {self._namespace}, where the tenant's prefixes don't restrict it"
                 )
 
     def _list_undeclared(self, kind: str, names: Iterable[str]) -> dict[str, str]:
@@ -102,11 +102,11 @@ class Importer:
                 wanted.append(name)
             elif owner.conflict:
                 self.made.left_out.append(
-                    f"{kind} {name}: {owner.name} claims it, but reports Conflict. Follow that object's message, or"
-                    " delete it and import again"
+                    f"{kind} {name}: {owner.name} claims it, but reports Conflict. Resolve the conflict as that"
+                    " object's message describes, or delete the object and import again"
                 )
             else:
-                self.made.skipped.append(f"{kind} {name}: {owner.name} declares it already")
+                self.made.skipped.append(f"{kind} {name}: {owner.name} already manages it")
         names = object_names(wanted, self._taken[kind])
         return {name: names[name] for name in wanted}
 
@@ -134,26 +134,28 @@ class Importer:
             else:
                 counts = ", ".join(map(str, topic.replicas))
                 self.made.notes.append(
-                    f"Topic {real}: the manifest leaves out replicas, since partitions differ in them: {counts}"
+                    f"Topic {real}: the manifest leaves out replicas, because the partitions have different numbers of"
+                    f" replicas: {counts}"
                 )
             if config := self._config(real, topic):
                 spec["config"] = config
             self._add("Topic", name, real, spec)
         if "reassignments" in self._inventory.unread and any(body["kind"] == "Topic" for body in self.made.manifests):
             self.made.notes.append(
-                "Topics: reassignments can't be read, so replicas counts both old and new replicas of partitions that"
-                " are being moved. Check it, or give Sluice the right Describe on the cluster and import again"
+                "Topics: Sluice couldn't read the running reassignments, so replicas may be too high for topics whose"
+                " partitions are being moved, because it includes both old and new replicas. Check the values, or"
+                " grant Sluice's Kafka user Describe on the cluster and import again"
             )
 
     def _note_temporary(self, real: str, topic: TopicFacts, acls: Collection[AclBinding]) -> None:
         for key, by in sorted(topic.changed_by.items()):
             self.made.notes.append(
-                f"Topic {real}: the manifest has config {key} as it was before {by} changed it temporarily"
+                f"Topic {real}: the manifest uses the value that config {key} had before {by} changed it temporarily"
             )
         if keys := find_window_settings(real, topic, acls):
             self.made.notes.append(
-                f"Topic {real}: check config {', '.join(keys)}. The values may be those of a deletion window that this"
-                " operator doesn't know, because Write is denied to all users too"
+                f"Topic {real}: check config {', '.join(keys)}. Write is also denied to all users, so these values may"
+                " have been set by a deletion window that this operator has no record of"
             )
 
     def _config(self, real: str, topic: TopicFacts) -> dict[str, str]:
@@ -164,7 +166,7 @@ class Importer:
                 settings[key] = value
             else:
                 self.made.notes.append(
-                    f"Topic {real}: the manifest leaves out config {key}, which stays in Kafka as it is: {why}"
+                    f"Topic {real}: the manifest leaves out config {key}, which remains unchanged in Kafka: {why}"
                 )
         return settings
 
@@ -184,8 +186,8 @@ class Importer:
         for principal in sorted(acls):
             if not principal.startswith((_PRINCIPAL, *_RECORDS)):
                 self.made.undeclared.append(
-                    f"{format_count(len(acls[principal]), 'ACL')} of {principal}: only principals that begin with "
-                    f"{_PRINCIPAL} can be Users"
+                    f"{format_count(len(acls[principal]), 'ACL')} of {principal}: only principals that start with"
+                    f" {_PRINCIPAL} can be Users"
                 )
         if "*" in users:
             self.made.undeclared.append(
@@ -198,10 +200,11 @@ class Importer:
         rotated = {name: stem for name in sorted(users - own - foreign) if (stem := login_stem(name))}
         for name, stem in rotated.items():
             if any(is_login_of(user, name) for user in self._declared["User"]):
-                self.made.skipped.append(f"User {name}: it is a login of {stem}, which is declared already")
+                self.made.skipped.append(f"User {name}: it is a login of {stem}, which already has a User object")
             else:
                 self.made.undeclared.append(
-                    f"principal {name}: Sluice created it in a rotation of {stem}. Restore that User with its Secret"
+                    f"principal {name}: Sluice created it when it rotated the credentials of {stem}. Restore that User"
+                    " object and its Secret from a backup"
                 )
         for real, name in self._list_undeclared("User", users - own - {"*"} - rotated.keys()).items():
             if "ACLs" in inventory.unread:
@@ -212,8 +215,9 @@ class Importer:
             self._import_user(real, name, acls[f"{_PRINCIPAL}{real}"])
         if "quotas" in inventory.unread and any(body["kind"] == "User" for body in self.made.manifests):
             self.made.notes.append(
-                "Users: quotas can't be read, so the manifests have none, and Kafka keeps them. Before you give Sluice"
-                " the rights on quotas, add them to the Users: Sluice then deletes those that a User doesn't list"
+                "Users: Sluice couldn't read the quotas, so the manifests contain none, and the quotas remain in"
+                " Kafka. Add the quotas to the Users before you allow Sluice to manage quotas, because Sluice then"
+                " deletes any quota that a User doesn't list"
             )
 
     def _import_user(self, real: str, name: str, bindings: Iterable[AclBinding]) -> None:
@@ -234,7 +238,7 @@ class Importer:
         if quotas:
             spec["quotas"] = {_FIELDS[key]: int(value) for key, value in quotas.items()}
         for key in sorted(limits.keys() - quotas.keys()):
-            self.made.undeclared.append(f"quota {key} of user {real}: it stays as it is")
+            self.made.undeclared.append(f"quota {key} of user {real}: a User can't declare this quota")
         self._add("User", name, real, spec)
 
     def _limits(self) -> dict[str, dict[str, float]]:
@@ -270,7 +274,7 @@ class Importer:
                 if topic in self._inventory.topics or "topics" in unread or f"topic {topic}" in unread
             ]
             for gone in sorted(set(group.topics) - set(topics)):
-                self.made.notes.append(f"ConsumerGroup {real}: it has offsets of topic {gone}, which doesn't exist")
+                self.made.notes.append(f"ConsumerGroup {real}: it has offsets for topic {gone}, which doesn't exist")
             if topics:
                 self._add("ConsumerGroup", name, real, {"topics": topics, "startPosition": {"from": "Client"}})
             elif group.type == SHARE:
@@ -285,7 +289,10 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
     useless: list[str] = []
     for acl in sorted(bindings):
         if acl.operation not in set(Operation) or acl.resource not in set(ResourceType):
-            return [], f"it has an ACL that this release doesn't know: operation {acl.operation} on {acl.resource}"
+            return [], (
+                f"it has an ACL that this release of Sluice doesn't support: operation {acl.operation} on"
+                f" {acl.resource}"
+            )
         if acl.resource == ResourceType.CLUSTER.value and acl.name != CLUSTER_RESOURCE_NAME:
             return [], (
                 f"it has an ACL on the cluster with the name {acl.name}, and a User can declare such ACLs only with"
@@ -295,8 +302,8 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
         useless += filter(None, [_describe_if_useless(acl)])
     if useless:
         return [], (
-            f"a User can't declare ACLs without effect: {'; '.join(useless)}. Delete or correct these in Kafka, and"
-            " import again"
+            f"a User can't declare ACLs that have no effect: {'; '.join(useless)}. Delete or correct these in Kafka,"
+            " and import again"
         )
     entries = []
     for rule, operations in rules.items():
@@ -315,22 +322,22 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
 def _describe_if_useless(acl: AclBinding) -> str | None:
     rule = f"{acl.permission} {acl.operation} on {acl.resource} {acl.name}"
     if name_problem(acl.resource, acl.name, acl.pattern) is not None:
-        return f"{rule} ({acl.pattern}), since Kafka takes the name as it is"
+        return f"{rule} ({acl.pattern}), because Kafka matches the name literally"
     if unchecked_operations(acl.resource, [acl.operation]):
         return f"{rule}, which Kafka never checks"
     return (
-        find_host_problem(acl.host) and f"{rule} for host {acl.host}, which is no client's address as Kafka prints it"
+        find_host_problem(acl.host) and f"{rule} for host {acl.host}, which Kafka never matches with a client's address"
     )
 
 
 def _explain_undeclarable_setting(key: str, value: str | None, topic: TopicFacts) -> str | None:
     """The reason that a Topic can't set a configuration as it is, or None."""
     if value is None:
-        return "Kafka keeps its value secret"
+        return "Kafka doesn't reveal its value"
     if key in _TRANSIENT:
-        return "it is set while partitions are moved"
+        return "it is only set temporarily, while partitions are being moved"
     if is_of_an_erasure(key, topic):
-        return "an Erasure has lowered it, and this operator doesn't know the former value"
+        return "an Erasure has lowered it, and this operator has no record of the previous value"
     if key == "cleanup.policy" and not value:
         return "a RetentionHold may have emptied it, and records would never expire after the hold"
     # Without spec.replicas, the API server takes the default to be their number.

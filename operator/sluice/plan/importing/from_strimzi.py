@@ -21,7 +21,7 @@ from sluice.plan.user.ineffective_acls import find_host_problem, name_problem, o
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
 Part = Mapping[str, Any]
-RENDER_FIRST: Final = "Render it first, such as with helm template or envsubst, and convert the output"
+RENDER_FIRST: Final = "Render it first, for example with helm template or envsubst, and convert the output"
 _PLACEHOLDER: Final = re.compile(r"\{\{.*?\}\}|\$\{.*?\}")
 _PAUSED: Final = {"pause-reconciliation": "true", "managed": "false"}
 """Annotations of Strimzi's, without their domain, and the values with which it leaves an object alone."""
@@ -116,10 +116,10 @@ def convert_strimzi(
     conversion, drafts = Conversion(), []
     bodies = select_objects(documents, strimzi_cluster, conversion)
     if (namespace or home) and len(origins := list_namespaces(bodies)) > 1:
-        moved = f"in {namespace} now, " if namespace else ""
+        moved = (f"are now in namespace {namespace} and ") if namespace else ""
         conversion.notes.append(
-            f"objects of the namespaces {', '.join(origins)} are all {moved}for one cluster. If they were for"
-            " different Kafka clusters, convert each namespace by itself"
+            f"the objects from namespaces {', '.join(origins)} {moved}all refer to the same cluster. If they belong to"
+            " different Kafka clusters, convert each namespace separately"
         )
     for body in bodies:
         try:
@@ -146,7 +146,7 @@ def convert_strimzi(
 def _refer_to(home: str, draft: _Draft) -> None:
     draft.body["spec"]["clusterRef"]["namespace"] = home
     if (namespace := draft.body["metadata"].get("namespace")) is not None:
-        draft.notes.append(f"the cluster has to list namespace {namespace} in spec.allowedNamespaces")
+        draft.notes.append(f"the cluster must list namespace {namespace} in spec.allowedNamespaces")
 
 
 def _drop_duplicates(drafts: Sequence[_Draft], conversion: Conversion) -> Iterator[_Draft]:
@@ -159,8 +159,8 @@ def _drop_duplicates(drafts: Sequence[_Draft], conversion: Conversion) -> Iterat
         own = _list_claims(draft.body)
         if contested := [claim for claim in own if any(other.body != draft.body for other in claims[claim])]:
             conversion.left_out.append(
-                f"{draft.called}: the input has different objects with the {contested[0][-1]}. Remove all but one, or"
-                " convert each environment by itself"
+                f"{draft.called}: the input contains different objects with the {contested[0][-1]}. Remove all but"
+                " one, or convert each environment separately"
             )
         elif claims[own[0]][0] is draft:
             draft.left_out = list(dict.fromkeys(line for copy in claims[own[0]] for line in copy.left_out))
@@ -179,18 +179,18 @@ def _draft_manifest(body: Part, cluster: str, namespace: str | None) -> _Draft:
     if stray := stray + [f"metadata.{name}" for name in metadata if name not in _METADATA_FIELDS]:
         raise _UnconvertibleError(f"{name_items('field', stray, 'are')} in the wrong place: correct the indentation")
     if metadata.get("name") is None:
-        raise _UnconvertibleError("it needs metadata.name")
+        raise _UnconvertibleError("metadata.name is missing")
     name = _text(metadata["name"], "metadata.name")
     namespace = namespace or _text(metadata.get("namespace") or "", "metadata.namespace")
     if placeholder := _PLACEHOLDER.search("\n".join(_list_texts([name, namespace, body.get("spec")]))):
-        raise _UnconvertibleError(f"it has the placeholder {placeholder[0]}. {RENDER_FIRST}")
+        raise _UnconvertibleError(f"it contains the placeholder {placeholder[0]}. {RENDER_FIRST}")
     if not is_object_name(name):
         raise _UnconvertibleError(
-            "Kubernetes doesn't allow this metadata.name: use only small letters, digits, dots and hyphens"
+            "Kubernetes doesn't allow this metadata.name: use only lowercase letters, digits, dots and hyphens"
         )
     draft, fields = _Draft(name_object(body)), _Fields(_read_fields(body.get("spec"), "spec"))
     kind, real, spec = _CONVERSIONS[body["kind"]](name, fields, draft)
-    draft.left_out += [f"spec.{path} has no counterpart" for path in fields.paths()]
+    draft.left_out += [f"spec.{path} has no equivalent in Sluice" for path in fields.paths()]
     draft.body = imported_manifest(kind, name, namespace, cluster, real, spec)
     if not namespace:
         del draft.body["metadata"]["namespace"]
@@ -210,12 +210,15 @@ def _copy_marks(metadata: Part, draft: _Draft) -> None:
             elif isinstance(value, str | None):
                 draft.body["metadata"].setdefault(part, {})[key] = value or ""
             else:
-                draft.left_out.append(f"the value of {key} in metadata.{part} isn't text: put it in quotes")
+                draft.left_out.append(f"the value of {key} in metadata.{part} isn't a string: put it in quotes")
     if owners:
-        draft.notes.append(f"left out, as tools know their own objects by that: {', '.join(sorted(owners))}")
+        draft.notes.append(
+            "these labels and annotations weren't copied, because deployment tools use them to track their own"
+            f" objects: {', '.join(sorted(owners))}"
+        )
     if is_paused:
         draft.body["metadata"].setdefault("annotations", {})[PAUSED_ANNOTATION] = "true"
-        draft.notes.append("paused, since Strimzi doesn't reconcile it now")
+        draft.notes.append("the new object is paused, because Strimzi doesn't currently reconcile the original")
 
 
 class _Fields:
@@ -247,7 +250,7 @@ class _Fields:
         """Take a field that must be a list; empty if it is unset."""
         entries = self.take(name, [])
         if not isinstance(entries, list):
-            raise _UnconvertibleError(f"spec.{self._path}{name} isn't a list: begin each entry with a hyphen")
+            raise _UnconvertibleError(f"spec.{self._path}{name} isn't a list: start each entry with a hyphen")
         return entries
 
     def take_number(self, name: str) -> int | None:
@@ -276,21 +279,23 @@ def _convert_topic(name: str, fields: _Fields, draft: _Draft) -> tuple[str, str,
             spec[size] = number
         else:
             draft.notes.append(
-                f"without spec.{size}, a new topic gets {default} here, and the brokers' default in Strimzi. A topic"
-                " that exists keeps its number"
+                f"spec.{size} isn't set, so Sluice uses {default} for a new topic, whereas Strimzi uses the brokers'"
+                " default. An existing topic keeps its current number"
             )
     config = {}
     for key, value in _read_fields(fields.take("config"), "spec.config").items():
         if any(isinstance(item, Mapping | None) for item in (value if isinstance(value, list) else [value])):
-            draft.left_out.append(f"spec.config.{key} has no plain value: write one after its colon, or remove it")
+            draft.left_out.append(
+                f"spec.config.{key} is empty or contains nested fields: set a single value, or remove the setting"
+            )
         elif why := explain_undeclarable(key, text := _config_value(value), spec.get("replicas", DEFAULT_REPLICAS)):
             draft.left_out.append(f"spec.config.{key} {text}: {why}")
         else:
             config[key] = text
     # They stay in the manifest: without a misspelt retention, a topic would get the default one.
     draft.notes += [
-        f"{'the' if fault.everywhere else 'for a Kafka that Sluice runs, the'} Topic is refused until you correct"
-        f" spec.config: {fault.sentence}"
+        f"{'the' if fault.everywhere else 'in a cluster that Sluice runs, the'} Topic will be rejected until you"
+        f" correct spec.config: {fault.sentence}"
         for fault in find_faults(config, DEFAULT_KAFKA_VERSION)
     ]
     if config:
@@ -302,12 +307,12 @@ def _convert_user(name: str, fields: _Fields, draft: _Draft) -> tuple[str, str, 
     authentication = fields.inside("authentication")
     type_ = authentication.take("type")
     if type_ is not None and str(type_) not in _AUTHENTICATION:
-        raise _UnconvertibleError(f"spec.authentication.type {type_} has no counterpart")
+        raise _UnconvertibleError(f"spec.authentication.type {type_} has no equivalent in Sluice")
     way = AuthenticationType.EXTERNAL if type_ is None else _AUTHENTICATION[type_]
     if way is AuthenticationType.TLS or type_ == "tls-external":
         draft.notes.append(
-            "in a Kafka that Sluice runs, the principal is User:NAME. In the Kafka that Strimzi runs, it is"
-            " User:CN=NAME: to manage that one, set authentication: External and userName: CN=NAME"
+            "the principal is User:NAME in a cluster that Sluice runs, but User:CN=NAME in a cluster that Strimzi"
+            " runs. To manage the principal in Strimzi's cluster, set authentication: External and userName: CN=NAME"
         )
     spec: dict[str, Any] = {"authentication": way.value}
     if way is AuthenticationType.TLS:
@@ -316,7 +321,7 @@ def _convert_user(name: str, fields: _Fields, draft: _Draft) -> tuple[str, str, 
         spec |= _convert_password(name, authentication, draft)
     authorization = fields.inside("authorization")
     if (how := authorization.take("type", "simple")) != "simple":
-        raise _UnconvertibleError(f"spec.authorization.type {how} has no counterpart")
+        raise _UnconvertibleError(f"spec.authorization.type {how} has no equivalent in Sluice")
     if acls := [acl for rule in authorization.each("acls") if (acl := _keep_effective(_convert_acl(rule), draft))]:
         spec["acls"] = acls
     quotas = fields.inside("quotas")
@@ -331,12 +336,20 @@ def _convert_password(name: str, authentication: _Fields, draft: _Draft) -> dict
     reference = authentication.inside("password").inside("valueFrom").inside("secretKeyRef")
     source = {part: reference.take(part) for part in ("name", "key")}
     if not all(isinstance(value, str) and value for value in source.values()):
-        raise _UnconvertibleError("spec.authentication.password needs valueFrom.secretKeyRef with name and key as text")
+        raise _UnconvertibleError(
+            "spec.authentication.password needs valueFrom.secretKeyRef with name and key as strings"
+        )
     if reference.take("optional"):
-        draft.notes.append("the User waits for the Secret with its password, though that is optional in the input")
+        draft.notes.append(
+            "the User will wait until the Secret with its password exists, although the input marks this Secret as"
+            " optional"
+        )
     if source["name"] != f"{name}-kafka":
         return {"passwordSecretRef": source}
-    draft.notes.append("Sluice writes the Secret NAME-client, since NAME-kafka is the one with the password")
+    draft.notes.append(
+        "Sluice writes the client credentials to the Secret NAME-client, because the usual name NAME-kafka is taken by"
+        " the Secret with the password"
+    )
     return {"passwordSecretRef": source, "secretName": f"{name}-client"}
 
 
@@ -349,11 +362,15 @@ def _convert_validity(authentication: _Fields, draft: _Draft) -> dict[str, Any]:
         validity and renewal and 0 < validity - renewal <= _LONGEST_LIFETIME_DAYS and validity <= _CERTIFICATE_DAYS
     ):
         draft.left_out.append(
-            f"spec.authentication.validityDays and renewalDays: certificates are valid for {_CERTIFICATE_DAYS} days"
-            f" here. To replace them earlier, set keys.certificateLifetime (at most {_LONGEST_LIFETIME_DAYS}d)"
+            "spec.authentication.validityDays and renewalDays can't be converted, because Sluice's certificates are"
+            f" valid for {_CERTIFICATE_DAYS} days. To replace them earlier, set keys.certificateLifetime (at most"
+            f" {_LONGEST_LIFETIME_DAYS}d)"
         )
         return {}
-    draft.notes.append("validityDays and renewalDays have become spec.keys, which needs spec.keys in the cluster")
+    draft.notes.append(
+        "validityDays and renewalDays were converted to spec.keys, which requires that the MessagingCluster also sets"
+        " spec.keys"
+    )
     return {"keys": {"certificateLifetime": f"{validity - renewal}d", "maxOverlap": f"{renewal}d"}}
 
 
@@ -371,7 +388,7 @@ def _convert_acl(fields: _Fields) -> dict[str, Any]:
     if pattern != "Literal":
         acl["pattern"] = pattern
     if fields.has("operation") and fields.has("operations"):
-        raise _UnconvertibleError("an ACL has both operation and operations: list all in operations")
+        raise _UnconvertibleError("an ACL has both operation and operations: list all of them in operations")
     single = fields.take("operation")
     operations = fields.take_list("operations") or ([] if single is None else [single])
     acl["operations"] = [_translate_word(_OPERATIONS, operation, "operation") for operation in operations]
@@ -397,13 +414,13 @@ def _keep_effective(acl: dict[str, Any], draft: _Draft) -> dict[str, Any] | None
 def _translate_word(words: Mapping[str, str], value: Any, what: str) -> str:
     word = words.get(str(value).lower())
     if word is None:
-        raise _UnconvertibleError(f"an ACL has the {what} {value}, which has no counterpart")
+        raise _UnconvertibleError(f"an ACL has the {what} {value}, which has no equivalent in Sluice")
     return word
 
 
 def _text(value: Any, what: str) -> str:
     if not isinstance(value, str):
-        raise _UnconvertibleError(f"{what} {value} isn't text: put it in quotes")
+        raise _UnconvertibleError(f"{what} {value} isn't a string: put it in quotes")
     return value
 
 
@@ -444,7 +461,7 @@ def select_objects(documents: Iterable[Any], chosen: str | None, report: Convers
         elif kind.lower() in map(str.lower, STRIMZI_KINDS) or (group in _GROUPS and not body.get("kind")):
             report.left_out.append(
                 f"{name_object(body)}: Sluice converts the kinds {' and '.join(STRIMZI_KINDS)} of"
-                f" {' and '.join(_GROUPS)}, and this has apiVersion {body.get('apiVersion') or '(none)'}"
+                f" {' and '.join(_GROUPS)}, but this object has apiVersion {body.get('apiVersion') or '(none)'}"
             )
         else:
             others[kind] += 1
@@ -459,8 +476,8 @@ def _describe_racks(kafka: Body) -> Iterator[str]:
     """A note if a Strimzi Kafka has racks. It isn't converted, and its successor would silently have none."""
     if key := get_part(get_part(get_part(kafka, "spec"), "kafka"), "rack").get("topologyKey"):
         yield (
-            f"{name_object(kafka)} spreads its replicas over racks. For the same in a Kafka that Sluice runs, set "
-            f"rackTopologyKey: {key} on each node pool, and list the values of that label in zones"
+            f"{name_object(kafka)} spreads its replicas over racks. To do the same in a cluster that Sluice runs, set"
+            f" rackTopologyKey: {key} on each node pool, and list the values of that label in zones"
         )
 
 
@@ -469,7 +486,7 @@ def _select_cluster(bodies: list[Body], chosen: str | None, report: Conversion) 
     names = ", ".join(sorted(clusters))
     if chosen is None and len(clusters) > 1:
         report.left_out.append(
-            f"all objects: they are for several Kafka clusters ({names}). Convert one at a time, such as with"
+            f"all objects: they belong to several Kafka clusters ({names}). Convert one at a time, for example with"
             f" --strimzi-cluster {min(clusters)}"
         )
         return []
@@ -482,7 +499,7 @@ def _select_cluster(bodies: list[Body], chosen: str | None, report: Conversion) 
     if others := sorted(clusters.keys() - {chosen}):
         report.ignored.append("other Kafka clusters: " + ", ".join(f"{name} ({clusters[name]})" for name in others))
     report.left_out += [
-        f"{name_object(body)}: it names no Kafka cluster: give it the label {_CLUSTER_LABELS[0]}"
+        f"{name_object(body)}: it isn't assigned to a Kafka cluster: add the label {_CLUSTER_LABELS[0]}"
         for body in bodies
         if _find_cluster(body) is None
     ]
