@@ -89,8 +89,8 @@ def warn_of_restored_groups(names: Sequence[str]) -> list[str]:
         return []
     return [
         f"{name_items('topic', names, 'have')} delivery: AtMostOnce, but the restore resets consumer groups to their"
-        " offsets at the restore point, so they will receive the records that they consumed after it again. To avoid"
-        " duplicates, rewind the groups to Latest before their consumers start"
+        " offsets at the restore point, so they will reprocess the records that they consumed after the restore point."
+        " To avoid duplicates, rewind the groups to Latest before their consumers start"
     ]
 
 

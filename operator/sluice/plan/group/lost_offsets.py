@@ -160,8 +160,8 @@ def describe_restored_offsets(
     return (
         f"offsets in {describe_partitions(sorted(lost))} have expired or were deleted, so Sluice is restoring them"
         f" from snapshot {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The"
-        f" snapshot is {age} old, and the group will receive the records that it has consumed since then"
-        f" again{left_out}"
+        f" snapshot is {age} old, so the group will reprocess any records that it consumed after the"
+        f" snapshot{left_out}"
     )
 
 
