@@ -19,7 +19,7 @@ from sluice.kube.client import Kube
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.from_strimzi import STRIMZI_KINDS, convert_strimzi
-from sluice.plan.text import name_items
+from sluice.plan.text import format_count, name_items
 
 
 def run_import(name: str, folder: Path | None, namespace: str | None, context: str | None) -> int:
@@ -93,7 +93,7 @@ def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
 def import_report_lines(result: Conversion, where: str) -> list[str]:
     """Report of an import: objects written, objects left out and why, and resources that no object declares."""
     counts = [(kind, sum(body["kind"] == kind for body in result.manifests)) for kind in NAMED_BY]
-    lines = [f"written{where}: " + ", ".join(f"{count} {KINDS[kind].plural}" for kind, count in counts)]
+    lines = [f"written{where}: " + ", ".join(format_count(count, kind) for kind, count in counts)]
     for title, entries in (
         ("not written", result.left_out),
         ("written for the cluster's namespace, although the name belongs to a tenant", result.of_tenants),

@@ -186,7 +186,7 @@ REFUSED: list[tuple[str, str, Any, str]] = [
     ("ReplayJob", "headers", {"drop": []}, "headers is empty"),
     ("ReplayJob", "headers", {"drop": ["a"], "rename": {"a": "b"}}, "both dropped and renamed"),
     ("ReplayJob", "headers", {"rename": {"a": "sluice-replay-count"}}, "replays set such headers themselves"),
-    ("ConsumerGroup", "startPosition", {"from": "Time"}, "time is needed with from: Time"),
+    ("ConsumerGroup", "startPosition", {"from": "Time"}, "time is required with from: Time"),
     ("ConsumerGroup", "topics", ["orders", "orders"], "Duplicate value"),
     ("ConsumerGroup", "topics", [], "should have at least 1 items"),
     ("User", "userName", "sluice-operator", "reserved for Sluice"),
@@ -207,8 +207,12 @@ def test_bad_input_is_refused_with_a_sentence(api: Api, kind: str, path: str, va
 
 
 REFUSED_EXTERNAL: list[tuple[str, Any, str]] = [
-    ("external.authentication", {"type": "TLS", "secretName": "s"}, "authentication by TLS needs external.tls"),
-    ("external.authentication", {"type": "PLAIN", "secretName": "s"}, "PLAIN sends the password unencrypted"),
+    (
+        "external.authentication",
+        {"type": "TLS", "secretName": "s"},
+        "TLS authentication requires an encrypted connection",
+    ),
+    ("external.authentication", {"type": "PLAIN", "secretName": "s"}, "PLAIN would send the password unencrypted"),
     ("version", "4.4.0", ": remove "),
     ("image", "kafka:4", ": remove "),
     ("config", {"log.retention.ms": "1"}, ": remove "),

@@ -23,7 +23,7 @@ def test_weeks_and_years_are_compared_by_their_lengths(api: Api) -> None:
 @pytest.mark.parametrize(
     ("kind", "path", "value", "sentence"),
     [
-        ("ConsumerGroup", "snapshots", {"every": "1w"}, "has to be between 1m and 1d"),
+        ("ConsumerGroup", "snapshots", {"every": "1w"}, "must be between 1m and 1d"),
         ("ConsumerGroup", "snapshots", {"every": "1M"}, "Write months in days"),
         ("ReplayJob", "source.range", {"from": {"ago": "1w"}, "to": {"ago": "8d"}}, "ends before it starts"),
         ("ReplayJob", "source.range", {"from": {"ago": "1M"}, "to": {"ago": "8d"}}, "Write months in days"),

@@ -120,7 +120,7 @@ async def test_imported_objects_are_ready_and_change_nothing(
         assert await client.broker_ids(), "the password is what it was"
 
     code, _, told = await run_import(grown, kubeconfig, "--to", str(tmp_path / "manifests"))
-    assert f"Topic {space}.plain: {space}/{space}.plain declares it already" in told
+    assert f"Topic {space}.plain: {space}/{space}.plain already manages it" in told
     assert not [body for file in (tmp_path / "manifests").iterdir() for body in about(space, file.read_text())]
 
     user = next(key_of(body) for body in manifests if body["spec"].get("userName") == f"{space}_Shop")

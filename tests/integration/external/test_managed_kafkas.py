@@ -70,7 +70,7 @@ WRITING: Final = [kind for kind in Kind if kind not in (Kind.LAG, Kind.IMPORT)]
 NO_PASSWORDS: Final = refuse("passwords need the requests DescribeUserScramCredentials", Kind.PASSWORDS)
 NO_QUOTAS: Final = refuse("quotas need the requests DescribeClientQuotas", Kind.QUOTAS)
 NO_ACLS: Final = refuse("ACLs need the requests DescribeAcls", Kind.ACLS)
-NO_IDS: Final = {Kind.TOPICS: Says(None, "can't tell that a topic was created again", "Partly")}
+NO_IDS: Final = {Kind.TOPICS: Says(None, "can't detect that a topic was deleted and created again", "Partly")}
 NO_RATIO: Final = {Kind.ERASURES: Says("Refused", "min.cleanable.dirty.ratio is protected", "Partly")}
 
 TABLE: Final = {
@@ -93,9 +93,9 @@ TABLE: Final = {
             denied=(PASSWORDS[0], QUOTAS[0], "DescribeLogDirs"),
             refused_at_change=["min.cleanable.dirty.ratio"],
         ),
-        refuse("lacks rights on the cluster", Kind.PASSWORDS, Kind.QUOTAS)
+        refuse("isn't authorized for this operation on the cluster", Kind.PASSWORDS, Kind.QUOTAS)
         | NO_RATIO
-        | {Kind.IMPORT: Says("not read", "quotas: Sluice's own user lacks rights", "Partly")},
+        | {Kind.IMPORT: Says("not read", "quotas: Sluice's own user isn't authorized", "Partly")},
     ),
     "no-acls": Row(
         Restrictions(missing=(*ACLS, *TRANSACTIONS)),

@@ -70,7 +70,7 @@ async def test_objects_say_what_they_would_change_and_do_it_when_the_switch_is_o
     name, cluster = watched.namespace, Key("MessagingCluster", watched.namespace, CLUSTER)
     before = await state_of(watched.admin)
     await watched.settle(cluster)
-    assert "changes nothing" in (await watched.status(cluster))["conditions"][0]["message"]
+    assert "doesn't change anything" in (await watched.status(cluster))["conditions"][0]["message"]
 
     alike = await watched.apply("Topic", "alike", {"topicName": name, "config": {"retention.ms": "3600000"}})
     await watched.settle(alike)

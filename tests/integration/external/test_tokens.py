@@ -312,12 +312,12 @@ async def read_audit(site: TokenKafka, folder: Path, login: dict[str, str]) -> s
 @pytest.mark.parametrize(
     ("change", "refusal"),
     [
-        ({"secretName": None}, "set secretName"),
-        ({"type": "PLAIN", "extensions": {"a": "b"}}, "are for type OAUTHBEARER"),
-        ({"region": "eu-central-1"}, "region is for type AWS_MSK_IAM"),
-        ({"type": "AWS_MSK_IAM", "region": "Frankfurt"}, "code of an AWS region"),
-        ({"extensions": {"logical_cluster": "b"}}, "names are letters"),
-        ({"clientCredentials": {"tokenUrl": "http://127.0.0.1/token"}}, "begins with https://"),
+        ({"secretName": None}, "secretName is required"),
+        ({"type": "PLAIN", "extensions": {"a": "b"}}, "apply only to type OAUTHBEARER"),
+        ({"region": "eu-central-1"}, "region applies only to type AWS_MSK_IAM"),
+        ({"type": "AWS_MSK_IAM", "region": "Frankfurt"}, "must be an AWS region code"),
+        ({"extensions": {"logical_cluster": "b"}}, "may contain only letters"),
+        ({"clientCredentials": {"tokenUrl": "http://127.0.0.1/token"}}, "must start with https://"),
         ({}, "sent unencrypted"),
     ],
 )

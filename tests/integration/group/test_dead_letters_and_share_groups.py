@@ -265,7 +265,7 @@ async def test_settings_that_kafka_refuses_or_would_ignore_are_told_and_the_othe
     assert "15000" in told
     await here.apply("ConsumerGroup", name, {**spec, "deadLetters": {"topic": name + ".dlq"}})
     await here.settle(key)
-    assert "doesn't begin with 'dlq.'" in await message(here, key, APPLIED)
+    assert "doesn't start with 'dlq.'" in await message(here, key, APPLIED)
     await here.apply("ConsumerGroup", name, spec)
     await here.settle(key)
     await has_settings(here, name, {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "3"})

@@ -112,7 +112,7 @@ async def test_taken_listed_and_gone_back_to_by_time_and_by_name(
 
     back = await reach_phase(here, await replay(here, "back", rewind=name, end="snapshot:@30m"), "Completed")
     assert await committed(here, name) == at(here, 3)
-    assert f"{kept[0]} is used as the position of group {name}" in back["rewind"]["warnings"][0]
+    assert f"{kept[0]} is used for the offsets of group {name}" in back["rewind"]["warnings"][0]
     assert back["rewind"]["warnings"][0].endswith("it was taken 31 minutes earlier")
     await topic(here, f"{name}-again")
     ends = {"start": f"snapshot:{name}@30m", "end": f"snapshot:{kept[2]}"}
@@ -121,7 +121,7 @@ async def test_taken_listed_and_gone_back_to_by_time_and_by_name(
     assert [(one["start"], one["end"]) for one in plan["partitions"]] == [(3, 5), (0, 0)]
     await print_snapshots(here.kube, parse(await here.body(key)), here.now)
     printed = capsys.readouterr().out
-    assert f"its offsets are kept as snapshot:{kept[2]}" in printed
+    assert f"saved the group's offsets as snapshot:{kept[2]}" in printed
     assert [line.split()[-1] for line in printed.splitlines()[2:]] == ["schedule", "schedule", "Rewind", "manual"]
 
 
@@ -136,7 +136,7 @@ async def test_expired_offsets_are_restored_and_a_deleted_group_is_not(here: Wor
     await eventually(dead)
     await scanned(here, key, seconds=15)
     assert await committed(here, name) == at(here, 2)
-    assert "restores them" in (await here.status(key))["snapshots"]["lastLoss"]
+    assert "is restoring them" in (await here.status(key))["snapshots"]["lastLoss"]
     await delete_group(here.admin, name)
     await scanned(here, key, seconds=15)
     assert await committed(here, name) == at(here, 5)
@@ -193,7 +193,7 @@ async def test_with_consent_the_group_goes_with_its_object_once_its_members_have
     await here.settle(key)
     assert (await committed(here, name), await stored(here)) == ({}, {})
     assert await here.kube.list("sluice.dev/v1alpha1", "ConsumerGroup", name) == []
-    with pytest.raises(KubeError, match="every has to be between 1m and 1d"):
+    with pytest.raises(KubeError, match="every must be between 1m and 1d"):
         await here.apply("ConsumerGroup", name, {"topics": [name], "snapshots": {"every": "7d"}})
 
 

@@ -377,7 +377,7 @@ async def test_a_share_group_says_which_kafka_it_needs(here: World, three: Kafka
     refused = await eventually(refusal)
     assert refused is not None
     assert refused.reason is Reason.UNSUPPORTED
-    assert "upgrade it to Kafka 4.2" in refused.message
+    assert "upgrade to Kafka 4.2" in refused.message
 
 
 async def test_a_hold_keeps_records_that_retention_would_delete(here: World, three: KafkaCluster) -> None:

@@ -92,7 +92,7 @@ def denied_again(worker: subprocess.Popen[str]) -> None:
     assert worker.stderr is not None
     denials = 0
     for line in worker.stderr:
-        denials += "a right is missing" in line
+        denials += "a required ACL is missing" in line
         if denials == 2:
             return
     raise AssertionError(f"the worker ended ({worker.wait()}) after {denials} denials")

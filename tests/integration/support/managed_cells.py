@@ -234,10 +234,10 @@ class Cells:
         _, output, report = await sluice(self.kubeconfig, "import", self.name, "-n", self.here.namespace)
         written = {(body["kind"], name_in_kafka(body)) for body in yaml.safe_load_all(output) if body}
         assert ("ConsumerGroup", self._own("imported")) in written, report
-        assert (("Topic", self._own("source")) in written) == ("topics: not read" not in report), report
-        has_acls = "DescribeAcls" not in self.relay.restrictions.missing and "ACLs: not read" not in report
+        assert (("Topic", self._own("source")) in written) == ("topics couldn't be read" not in report), report
+        has_acls = "DescribeAcls" not in self.relay.restrictions.missing and "ACLs couldn't be read" not in report
         assert (("User", self._own("theirs")) in written) == has_acls, report
-        unread = [line for line in report.splitlines() if ": not read: " in line]
+        unread = [line for line in report.splitlines() if " couldn't be read: " in line]
         return Shortfall("not read", " ".join(unread)) if unread else None
 
     @property

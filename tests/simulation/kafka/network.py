@@ -153,7 +153,7 @@ def _find_principal(kafka, settings, where):
         return f"User:{kafka.map_login(settings.username)}"
     if settings.tls and settings.cert_pem:
         if not kafka.trusts(settings.cert_pem):
-            raise KafkaUnreachableError(f"{where} can't be reached: it refuses the client certificate")
+            raise KafkaUnreachableError(f"{where} can't be reached: it rejects the client certificate")
         return f"User:{_read_common_name(settings.cert_pem)}"
     return "User:ANONYMOUS"
 

@@ -95,7 +95,7 @@ class ServiceFaults(Faults):
             return
         acls = simulation.kafka.acls
         is_denied = any((acl.principal, acl.permission) == (OPERATOR_PRINCIPAL, "Deny") for acl in acls)
-        if is_denied and "lacks rights" in ready["message"]:
+        if is_denied and "isn't authorized for" in ready["message"]:
             return  # another subject has taken a right away
         leaderless = (one.place for one in simulation.kafka.list_partitions() if one.leader is None)
         if any(f"partition {topic}-{number} has no leader" in ready["message"] for topic, number in leaderless):

@@ -560,8 +560,8 @@ def test_the_times_of_any_number_of_matches_fit_into_few_cells_and_none_is_lost(
 def test_notes_have_no_error_codes_of_kafka_but_keep_the_names_of_users():
     notes = [error_from_code(code, "topic orders").message for code in (29, 6)] + ["no value is (ORDER_SHIPPED)"]
     denied, moving, own = json.loads(encode_answer({"notes": notes}))["notes"]
-    assert denied.endswith("grant them with an ACL.")
-    assert re.fullmatch(r'topic orders: Kafka answered "not leader [a-z ]+"\.', moving)
+    assert denied.endswith("grant it the required ACLs.")
+    assert re.fullmatch(r'topic orders: Kafka returned "not leader [a-z ]+"\.', moving)
     assert own == notes[2]
 
 

@@ -52,7 +52,7 @@ def test_the_cause_comes_at_once_if_the_cluster_isnt_ready(
     api = Api(monkeypatch, reason)
     assert group_show.run_show("g", FLAGS) == 1
     assert api.now < 1.5
-    assert capsys.readouterr().err == f"the lag of each partition is missing: {CAUSE}\n"
+    assert capsys.readouterr().err == f"couldn't get the lag for each partition: {CAUSE}\n"
     assert api.patch.call_args.args[-1] == {"metadata": {"annotations": {REPORT_ANNOTATION: None}}}
 
 

@@ -30,7 +30,7 @@ def test_a_folder_that_has_the_files_keeps_them_all(tmp_path: Path, capsys: pyte
     (folder / "topics.yaml").write_text("edited")
     assert run_strimzi("demo", str(tmp_path / "strimzi.yaml"), folder, None) == 1
     assert (folder / "topics.yaml").read_text() == "edited"
-    assert "topics.yaml exists already. Name another folder" in capsys.readouterr().err
+    assert "topics.yaml exists already. Choose a different directory" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("text", ["", "---\n# nothing\n", "apiVersion: v1\nkind: List\nitems: []\n"])
@@ -39,7 +39,7 @@ def test_input_without_objects_is_a_failure(
 ) -> None:
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text.encode())))
     assert run_strimzi("demo", "-", None, None) == 1
-    assert capsys.readouterr() == ("", "found nothing to convert: the input has no KafkaTopic or KafkaUser\n")
+    assert capsys.readouterr() == ("", "found nothing to convert: the input contains no KafkaTopic or KafkaUser\n")
 
 
 ACCENTED = TOPIC.replace("{name: orders}", "{name: orders, annotations: {owner: Zoë, sign: =}}")
@@ -71,7 +71,7 @@ def test_any_saving_of_a_manifest_gives_the_same_utf_8_in_any_locale(
         ((TOPIC + TOPIC.replace("orders", "bills")).encode(), "line 7 has the field metadata a second time"),
         (b'{"kind": "KafkaTopic", "spec": {}, "spec": 1}', "the field spec twice"),
         (ACCENTED.encode("latin-1"), "line 3 isn't text in UTF-8"),
-        (TOPIC.replace("spec", "\tspec").encode(), "line 4 isn't YAML"),
+        (TOPIC.replace("spec", "\tspec").encode(), "line 4 isn't valid YAML"),
     ],
 )
 def test_a_file_that_cannot_be_read_is_named_with_the_cause(

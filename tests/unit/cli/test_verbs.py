@@ -113,14 +113,14 @@ def test_a_rewind_finds_the_groups_id_and_cluster(shop: Shop, typed: str, group:
 
 def test_a_group_id_on_two_clusters_is_not_guessed(shop: Shop) -> None:
     shop.add("ConsumerGroup", "billing-us", groupId="Shop.Billing", topics=["t"], clusterRef={"name": "us"})
-    assert "billing, billing-us: name one of them" in run("group rewind Shop.Billing --to 1h").stderr
+    assert "(billing, billing-us): specify one of them" in run("group rewind Shop.Billing --to 1h").stderr
 
 
 def test_a_redrive_shows_how_to_look_and_sends_what_waits(shop: Shop) -> None:
     result = run("group redrive billing")
     look = "kubectl sluice topic tail orders-dlq -p 1 --from offset:7 --cluster kafka/main -n shop"
     assert result.exit_code == 0
-    assert result.stderr == f"up to 3 dead letters are waiting in orders-dlq. To look first:\n  {look}\n"
+    assert result.stderr == f"up to 3 dead letters are waiting in orders-dlq. To inspect them first, run:\n  {look}\n"
     understood(look)
     (spec,) = shop.specs("ReplayJob")
     assert spec["source"] == {"deadLettersOf": "billing", "range": {"from": {"at": "Waiting"}, "to": {"at": "Latest"}}}
@@ -198,7 +198,7 @@ def test_a_refusal_names_the_flag_and_leaves_nothing_to_delete(shop: Shop) -> No
     shop.of_dry_run = {"phase": "Refused", "conditions": [condition("Ready", "False", "Refused", why)]}
     result = run("group redrive billing")
     assert result.exit_code == 1
-    assert result.stderr == f"nothing was changed: {why}. The flag for that is --accept-reordering\n"
+    assert result.stderr == f"nothing was changed: {why}. With this command, use --accept-reordering\n"
     assert shop.specs("ReplayJob") == []
 
 
@@ -214,7 +214,7 @@ def test_ctrl_c_says_that_the_replay_goes_on(shop: Shop, monkeypatch: pytest.Mon
     monkeypatch.setattr(group_replay, "run_watch", interrupt)
     result = run("group redrive billing --name again")
     assert result.exit_code == 130
-    assert "again goes on. To stop it: kubectl sluice replay cancel again -n shop" in result.stderr
+    assert "again is still running. To stop it, run: kubectl sluice replay cancel again -n shop" in result.stderr
 
 
 def test_a_group_without_dead_letters_is_told_what_to_set(shop: Shop) -> None:
@@ -280,7 +280,7 @@ def test_a_busy_topic_is_no_obstacle_if_no_dead_letter_waits(shop: Shop) -> None
     result = run("group redrive billing")
     assert (result.exit_code, result.stdout) == (0, "no dead letters are waiting in orders-dlq\n")
     shop.of_lenient_dry_run = planned((4, 5))
-    assert "The flag for that is --accept-reordering" in run("group redrive billing").stderr
+    assert "With this command, use --accept-reordering" in run("group redrive billing").stderr
     assert shop.specs("ReplayJob") == []
 
 

@@ -18,7 +18,7 @@ async def test_a_late_answer_is_not_taken_for_a_brokers_fencing(monkeypatch: pyt
             await client.leader(1)
         late = await connections.get()
         late.write((15).to_bytes(4, "big") + bytes(15))  # as a heartbeat's answer, these bytes say "no error"
-        with pytest.raises(KafkaUnreachableError, match="an earlier request has no answer"):
+        with pytest.raises(KafkaUnreachableError, match="an earlier request is still waiting for its response"):
             await client.fence_broker(1, 7)
         client.close()
         late.close()

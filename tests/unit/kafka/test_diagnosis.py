@@ -53,9 +53,9 @@ async def test_a_refused_password_is_told_as_the_broker_says_it():
     ("port_has_tls", "tls", "words"),
     [
         (True, False, "expects TLS: set spec.external.tls"),
-        (True, True, "name its CA in spec.external.tls.caSecretRef"),
-        (False, True, "perhaps this port has no TLS"),
-        (False, False, "perhaps it refuses the credentials"),
+        (True, True, "specify its CA in spec.external.tls.caSecretRef"),
+        (False, True, "this port may not use TLS"),
+        (False, False, "perhaps it rejects the credentials"),
     ],
 )
 async def test_tls_that_doesnt_fit_the_port_isnt_blamed_on_the_password(private_tls, port_has_tls, tls, words):

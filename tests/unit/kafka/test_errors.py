@@ -32,8 +32,8 @@ def test_everything_else_is_tried_again(code: int) -> None:
 def test_a_sentence_says_what_happened_and_what_to_do() -> None:
     error = error_from_code(40, "topic orders", "Unknown topic config name: no.such.")
     assert str(error) == (
-        "topic orders: a configuration value isn't accepted; correct it (INVALID_CONFIG)."
-        " Kafka says: Unknown topic config name: no.such."
+        "topic orders: Kafka doesn't accept a configuration value; correct it (INVALID_CONFIG)."
+        " Kafka's message: Unknown topic config name: no.such."
     )
     assert error.code == "INVALID_CONFIG"
 
@@ -41,7 +41,7 @@ def test_a_sentence_says_what_happened_and_what_to_do() -> None:
 def test_a_refusal_by_controllers_says_which_right_is_missing_and_no_more() -> None:
     inner = "Request(processor=2, session=org.apache.kafka.network.Session@46, envelope=Optional.empty)"
     detail = f"Request Request(buffer=HeapByteBuffer[pos=1], envelope=Optional[{inner}]) needs ALTER permission."
-    assert str(error_from_code(31, "ACLs", detail)).endswith("Kafka says: the request needs ALTER permission.")
+    assert str(error_from_code(31, "ACLs", detail)).endswith("Kafka's message: the request needs ALTER permission.")
     assert (
         error_from_code(31, "ACLs", f"Request {inner} is not authorized.").message
         == error_from_code(31, "ACLs").message
@@ -61,7 +61,7 @@ def test_errors_of_the_library_are_told_apart() -> None:
     assert isinstance(classify_error(client_errors.NodeNotReadyError(1), "x"), KafkaUnreachableError)
     rejected = classify_error(client_errors.SaslAuthenticationFailedError("no"), "x")
     assert isinstance(rejected, KafkaUnreachableError), "what Kafka doesn't know yet it may hear of"
-    assert "correct the Secret" in rejected.message
+    assert "correct them in the Secret" in rejected.message
     refused = classify_error(client_errors.IncompatibleBrokerVersion("old"), "x")
     assert isinstance(refused, KafkaRefusedError)
     assert refused.code == "UNSUPPORTED_VERSION"

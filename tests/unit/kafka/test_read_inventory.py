@@ -29,7 +29,7 @@ async def test_an_import_says_that_it_may_not_list_reassignments() -> None:
     admin.list_reassignments.side_effect = refusal = error_from_code(31, "running reassignments", None)
     made = Importer(await take_inventory(admin), "shared", "data", []).run()
     assert [one["metadata"]["name"] for one in made.manifests] == ["orders"]
-    assert made.left_out == [f"reassignments: not read: {refusal.message}"]
+    assert made.left_out == [f"reassignments couldn't be read: {refusal.message}"]
     assert "both old and new replicas" in made.notes[0]
 
 
@@ -48,8 +48,8 @@ async def test_users_are_imported_with_a_note_where_quotas_may_not_be_read() -> 
     world.kafka.refuses["DescribeClientQuotas"] = "CLUSTER_AUTHORIZATION_FAILED"
     made = Importer(await take_inventory(await world.admin()), "shared", "data", []).run()
     assert [one["metadata"]["name"] for one in made.manifests] == ["shop"]
-    assert made.left_out[0].startswith("quotas: not read")
-    assert "Before you give Sluice the rights on quotas" in made.notes[0]
+    assert made.left_out[0].startswith("quotas couldn't be read")
+    assert "before you allow Sluice to manage quotas" in made.notes[0]
 
 
 async def test_a_topic_or_group_without_a_right_is_named_and_all_others_are_imported() -> None:
@@ -65,4 +65,4 @@ async def test_a_topic_or_group_without_a_right_is_named_and_all_others_are_impo
     made = Importer(await take_inventory(await world.admin()), "shared", "data", []).run()
     written = {one["metadata"]["name"]: one["spec"] for one in made.manifests if one["kind"] != "User"}
     assert (list(written), written["billing"]["topics"]) == (["orders", "billing"], ["orders", "theirs"])
-    assert [line.partition(": not read: ")[0] for line in made.left_out] == ["topic theirs", "group connect"]
+    assert [line.partition(" couldn't be read: ")[0] for line in made.left_out] == ["topic theirs", "group connect"]

@@ -78,7 +78,7 @@ def test_a_worker_shows_brokers_the_token_and_extensions_that_the_operator_wrote
 def test_a_refusal_that_quotes_the_token_loses_it():
     error = log_in_with(Token("hidden")).report_refusal(error_from_code(58, "a:1", "hidden is for another audience"))
     assert "the token is not accepted" in error.message
-    assert error.message.endswith("Kafka says: … is for another audience.")
+    assert error.message.endswith("Kafka's message: … is for another audience.")
 
 
 def test_sluice_knows_its_own_name_from_its_token():

@@ -12,7 +12,7 @@ def test_nobody_is_slowed_for_consumers_that_work_off_a_quiet_partition_first():
         simulation.lag.set_objective(limit="records", start="Earliest")
         simulation.consumers.start(name=ANALYTICS)
         simulation.lag.watch(time="7m")
-        assert "while it is catching up" in simulation.get_condition(GROUP, "Backpressure")["message"]
+        assert "while the group is catching up" in simulation.get_condition(GROUP, "Backpressure")["message"]
         assert not [one for one in simulation.find_notices(TRACKER) if one.reason == "Slowed"]
 
 

@@ -26,7 +26,7 @@ def test_the_doctor_says_what_is_missing_and_notices_an_upgrade_of_kafka():
         simulation.wait(2)
         verdicts = ask_doctor(simulation)
         assert [verdicts[name]["works"] for name in ("Topics", "Replays", "Backpressure")] == ["Yes", "No", "No"]
-        assert "Snapshots no snapshots of groups need Kafka 3.1" in " ".join(simulation.command(*DOCTOR).output.split())
+        assert "Snapshots no offset snapshots need Kafka 3.1" in " ".join(simulation.command(*DOCTOR).output.split())
         simulation.kafka.max_versions.clear()
         simulation.skip(700, looks=1)
         assert ask_doctor(simulation)["Replays"]["works"] == "Yes"
@@ -39,7 +39,7 @@ def test_a_trial_at_which_kafka_fails_leaves_only_its_features_unknown():
         simulation.wait(2)
         verdicts = ask_doctor(simulation)
         assert [verdicts[name]["works"] for name in ("Replays", "Backpressure")] == ["Yes", "Unknown"]
-        assert "Kafka answered UNKNOWN_SERVER_ERROR" in verdicts["Backpressure"]["message"]
+        assert "Kafka returned UNKNOWN_SERVER_ERROR" in verdicts["Backpressure"]["message"]
 
 
 def test_the_doctor_promises_no_change_to_a_user_that_may_only_look():

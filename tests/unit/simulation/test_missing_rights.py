@@ -8,8 +8,12 @@ from tests.simulation.history import story
 @pytest.mark.parametrize(
     ("request_", "code", "advice"),
     [
-        ("InitProducerId", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "transactional id; grant Describe and Write"),
-        ("TxnOffsetCommit", "GROUP_AUTHORIZATION_FAILED", "lacks rights on this group"),
+        (
+            "InitProducerId",
+            "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+            "transactional id; grant it the Describe and Write",
+        ),
+        ("TxnOffsetCommit", "GROUP_AUTHORIZATION_FAILED", "isn't authorized for this group"),
     ],
 )
 def test_a_replay_names_the_right_that_its_start_needs_and_goes_on_with_it(request_, code, advice):

@@ -152,4 +152,4 @@ def test_a_person_decides_on_lost_offsets_if_another_teams_topic_keeps_records_f
         kafka.delete_offset(kafka.groups[group.name], ("sms", 0), "OffsetDelete")
         simulation.start_operator()
         simulation.wait(20)
-        assert "commits neither" in simulation.get_condition(group)["message"]
+        assert "doesn't commit an offset" in simulation.get_condition(group)["message"]

@@ -37,7 +37,7 @@ def test_a_group_whose_offsets_expire_in_an_at_most_once_topic_goes_to_the_end(p
 def test_a_person_decides_if_going_to_the_end_would_delete_unread_records(protection):
     with story("policies", 1) as simulation:
         simulation.lost.lose(delivery="AtMostOnce", protection=protection, is_kept=True)
-        assert any(one.type == "Ready=False" and "commits neither" in one.text for one in simulation.notices)
+        assert any(one.type == "Ready=False" and "doesn't commit an offset" in one.text for one in simulation.notices)
 
 
 def test_a_warning_and_an_alert_come_a_week_before_max_overlap_cuts_off_a_client():

@@ -56,7 +56,10 @@ def test_a_group_that_sluice_may_not_move_stays_ready_and_its_loss_is_counted_on
         simulation.kafka.delete_records(ORDERS, 0, 2)
         simulation.wait(120)
         assert simulation.is_ready(key)
-        assert "unless you set the group's offsets" in simulation.get_condition(key, "OffsetsKept")["message"]
+        assert (
+            "unless you stop them and set the group's offsets"
+            in simulation.get_condition(key, "OffsetsKept")["message"]
+        )
 
         simulation.faults.mend(then=60)
         assert simulation.consumers.get_offsets(INVOICES)[ORDERS, 0] == 2
@@ -116,7 +119,7 @@ def test_offsets_that_expire_before_a_snapshot_has_them_are_reported():
         simulation.positions.take_right(topic=ORDERS)
         simulation.faults.skip(time="8d")
         simulation.positions.give_rights_back(then=90)
-        assert "its newest snapshot doesn't have them" in list_warnings(simulation, SHIPPING)["OffsetsLost"]
+        assert "its newest snapshot doesn't contain them" in list_warnings(simulation, SHIPPING)["OffsetsLost"]
 
 
 @pytest.mark.parametrize("start", ["Latest", "Client"])
@@ -131,7 +134,7 @@ def test_a_restore_names_the_topic_whose_offsets_are_newer_than_the_snapshot(sta
         simulation.faults.skip(time="8d")
         simulation.faults.mend(then=90)
         warnings = list_warnings(simulation, SHIPPING)
-        assert "Offsets in topic customers stay lost: the snapshot doesn't" in warnings["OffsetsRestored"]
+        assert "Offsets in topic customers can't be restored, because they aren't" in warnings["OffsetsRestored"]
         assert "OffsetsLost" not in warnings
 
 

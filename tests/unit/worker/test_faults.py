@@ -221,7 +221,7 @@ async def test_a_worker_with_a_pace_gives_up_if_the_target_denies_all_its_writes
     async with Brokers() as brokers:
         brokers.write_source(end=1, per_batch=1)
         brokers.script(ProduceRequest, *(["TOPIC_AUTHORIZATION_FAILED"] * 3))
-        with pytest.raises(DeniedError, match="a right is missing"):
+        with pytest.raises(DeniedError, match="a required ACL is missing"):
             await Worker(assignment(brokers, end=1), Path("/nowhere"), 0, pace).run()
 
 

@@ -37,7 +37,7 @@ async def test_it_goes_on_with_what_was_handed_over_to_it_and_says_whose_it_is()
 
 
 def test_who_begins_too_early_waits() -> None:
-    with pytest.raises(DoubtError, match="isn't handed over"):
+    with pytest.raises(DoubtError, match="hasn't been handed over"):
         Position(0, Counts()).require(PartitionOwner(1, 0), TopicPartition("t", 0))
 
 

@@ -53,7 +53,7 @@ _CONTROLS: Final = {
 _FLAGS: Final = re.compile(rf"(?<!\S)({'|'.join(map(re.escape, _CONTROLS))})(?![\w-])")
 _CODE: Final = re.compile(rf" \(({'|'.join([*ADVICE, NOT_ACCEPTED])})\)")
 """An error code that only repeats the words before it."""
-_BARE_CODE: Final = re.compile(r"(?<=Kafka answered )[A-Z]+(_[A-Z]+)+")
+_BARE_CODE: Final = re.compile(r"(?<=Kafka returned )[A-Z]+(_[A-Z]+)+")
 
 
 async def read_form(request: web.Request, form: type[Form]) -> Form:

@@ -225,7 +225,7 @@ def _find_snapshot(bound, situation):
     if not earlier:
         raise _NoPositionError("oldest snapshot|has no snapshot")
     if time - earlier[-1].time > to_seconds(wanted.get("within", "2h")):
-        raise _NoPositionError("raise snapshotAt.within")
+        raise _NoPositionError("increase snapshotAt.within")
     return earlier[-1]
 
 

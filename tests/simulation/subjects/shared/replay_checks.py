@@ -49,7 +49,11 @@ class ReplayChecks(Subject):
             if replay.phase == "Completed" and "source" in replay.spec and self._may_judge(replay):
                 self._judged.add(replay)
                 self._check_whole(replay)
-            if replay.phase == "Failed" and "a right is missing" in replay.words and not self._is_shut_out(replay):
+            if (
+                replay.phase == "Failed"
+                and "a required ACL is missing" in replay.words
+                and not self._is_shut_out(replay)
+            ):
                 self.simulation.violate("a replay that fails names the true cause", f"{replay.key}: {replay.words}")
 
     def _is_shut_out(self, replay):

@@ -134,7 +134,7 @@ def test_a_person_who_may_not_ask_the_operator_gets_the_lag_from_a_user_that_cov
     shown = run(shop, "group show nc-billing", user="guest")
     assert (shown.exit_code, "3 records in 1 partition" in shown.stdout) == (0, True)
     refused = run(shop, "group show other", user="guest")
-    assert (refused.exit_code, "you need the right to patch" in refused.stderr) == (1, True)
+    assert (refused.exit_code, "you need permission to patch" in refused.stderr) == (1, True)
 
 
 def test_a_named_user_that_may_describe_the_topic_is_not_said_to_lack_both_rights(shop):

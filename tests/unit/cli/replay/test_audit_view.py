@@ -176,7 +176,7 @@ def test_a_setting_that_the_command_cannot_follow_is_named(
 
 
 def test_a_reader_without_the_right_is_named_with_the_missing_acl() -> None:
-    error = KafkaError("Sluice's own user lacks rights on this topic", code="TOPIC_AUTHORIZATION_FAILED")
+    error = KafkaError("Sluice's own user isn't authorized for this topic", code="TOPIC_AUTHORIZATION_FAILED")
     assert explain_unreadable_audit(AuditIdentity("auditor", None), error).endswith(
         "User auditor isn't allowed to read it. Add an ACL for Read on topic sluice-replay-audit"
     )

@@ -81,7 +81,7 @@ async def test_more_consumers_come_first(world: World) -> None:
     put_consumer(world, after=None)
     await run_for(world, 300)
     assert find_quota(world) is None
-    assert "More consumers can help until 2026-11-24T00:05:15Z" in world.message(BILLING, "Backpressure")
+    assert "Sluice waits until 2026-11-24T00:05:15Z" in world.message(BILLING, "Backpressure")
     await run_for(world, 15)
     assert find_quota(world) == 32_000
 
@@ -122,7 +122,7 @@ async def test_a_group_that_has_caught_up_at_each_of_its_rare_commits_slows_nobo
     await run_for(world, 480)
     put_consumer(world, capacity=10_000, after="1m")
     await run_for(world, 1185)
-    assert "whenever it commits" in world.message(BILLING, "Backpressure")
+    assert "only between its offset commits" in world.message(BILLING, "Backpressure")
     assert world.traffic.steps == []
 
 
@@ -193,7 +193,7 @@ async def test_the_slowed_user_names_the_culprit_and_the_end(slowed: World) -> N
     assert slowed.condition(SHOP, "Slowed") == ("True", "Lagging")
     assert slowed.condition(SHOP) == ("True", "Ready")
     assert "ConsumerGroup ns/billing fell behind" in slowed.message(SHOP, "Slowed")
-    assert "The limit lasts as long as the cause" in slowed.message(SHOP, "Slowed")
+    assert "Once the cause is resolved, Sluice gradually raises the limit" in slowed.message(SHOP, "Slowed")
     assert series(slowed) == {("shop", "billing"): FLOOR}
 
 
@@ -337,7 +337,7 @@ async def test_a_user_below_the_floor_is_not_slowed_and_the_group_says_so(world:
     await run_for(world, 120)
     assert find_quota(world) is None
     assert world.condition(BILLING, "Backpressure") == ("False", "CannotSlow")
-    assert "User shop writes at most minBytesPerSecond" in world.message(BILLING, "Backpressure")
+    assert "User shop writes no faster than minBytesPerSecond" in world.message(BILLING, "Backpressure")
 
 
 async def test_a_limit_is_never_above_the_default_quota(world: World) -> None:
@@ -405,7 +405,7 @@ async def test_a_quota_that_kafka_refuses_is_told_and_not_lowered_meanwhile(worl
     put_consumer(world)
     await run_for(world, 120)
     assert world.status(BILLING)["backpressure"]["users"][0]["bytesPerSecond"] == 32_000
-    assert "User ns/shop doesn't have this limit yet" in world.message(BILLING, "Backpressure")
+    assert "User ns/shop isn't limited to this rate yet" in world.message(BILLING, "Backpressure")
     world.delete(BILLING)
     await run_for(world)
     assert not is_slowed(world, SHOP)

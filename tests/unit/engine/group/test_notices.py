@@ -112,7 +112,7 @@ async def test_offsets_in_an_unlisted_topic_are_reported_and_restored_with_the_g
         world.deny("All", "Topic", "b")
     await scan_later(world, key, seconds=15)
     assert world.offsets["g"] == (READ if hidden else {**READ, OTHER: 3})
-    assert ("in topic b stay lost" in world.message(key, "OffsetsKept")) is hidden
+    assert ("in topic b can't be restored" in world.message(key, "OffsetsKept")) is hidden
 
 
 async def test_failing_snapshots_are_an_event_and_a_restore_from_an_old_one_is_a_loss(world):

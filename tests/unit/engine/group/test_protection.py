@@ -56,7 +56,7 @@ async def test_expired_offsets_are_restored_instead_of_the_start_position(world:
     await world.settle(key)
     assert (world.offsets["g"], world.reasons) == (READ, ["OffsetsRestored"])
     await scan_later(world, key, hours=2)
-    assert "restores them from snapshot g-20261201t011000z" in world.status(key)["snapshots"]["lastLoss"]
+    assert "is restoring them from snapshot g-20261201t011000z" in world.status(key)["snapshots"]["lastLoss"]
     assert world.condition(key, "OffsetsKept") == ("True", "Kept")
 
 
@@ -93,7 +93,7 @@ async def test_no_start_position_is_committed_while_snapshots_can_not_be_read(wo
         acl = world.deny("Read", "Topic", TOPIC)
     else:
         world.kafka.offline.add((TOPIC, 0))
-    assert "no start position is committed" in str(await world.try_reconcile(key))
+    assert "won't commit a start position" in str(await world.try_reconcile(key))
     assert "g" not in world.offsets
     if denied:
         world.kafka.remove_acl(acl)

@@ -95,7 +95,7 @@ async def test_members_that_came_first_start_at_the_end_if_the_spec_says_so(worl
 
 def test_an_upgrade_that_is_not_finalized_loses_dead_letters() -> None:
     switch = ConfigValue("true", True, False)
-    assert "share.version is 1" in (explain_lost_dead_letters("dlq.a", 1, switch, "dlq.") or "")
+    assert "share.version feature level is 1" in (explain_lost_dead_letters("dlq.a", 1, switch, "dlq.") or "")
     assert explain_lost_dead_letters("dlq.a", 2, switch, "dlq.") is None
 
 

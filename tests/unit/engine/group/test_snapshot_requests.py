@@ -39,4 +39,4 @@ async def test_a_share_group_that_kafka_does_not_know_yet_gets_none(
     await world.reconcile(key)
     assert (world.snapshots.records, world.condition(key, "SnapshotsTaken")) == ([], ("False", "InvalidSpec"))
     assert await run_snapshot_command(world, key) == 1
-    assert "a share group has no committed offsets" in capsys.readouterr().err
+    assert "share groups have no committed offsets" in capsys.readouterr().err

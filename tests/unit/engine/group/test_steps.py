@@ -155,5 +155,5 @@ async def test_a_lag_that_can_not_be_read_is_not_said_to_be_within_its_objective
     loop.set_reconcilers(world.context, [world.reconciler])
     await loop._settle_all({key: KafkaRefusedError(Reason.KAFKA_REFUSED, "no right to see the group")})
     assert world.condition(key, "LagWithinObjective") == ("Unknown", "LagUnknown")
-    assert world.message(key, "LagWithinObjective") == "the group's lag isn't known: no right to see the group"
+    assert world.message(key, "LagWithinObjective") == "the group's lag is unknown: no right to see the group"
     assert world.condition(key) == ("False", "KafkaRefused")

@@ -307,7 +307,7 @@ async def test_on_msk_with_iam_no_acl_binds_so_a_hold_is_watched(world: World) -
     key = held(world)
     await world.settle(key)
     assert (policy(world), world.acls, world.condition(key)) == ("", CLIENTS, ("True", "Watched"))
-    assert "MSK applies no ACLs" in world.message(key)
+    assert "MSK doesn't apply ACLs" in world.message(key)
 
 
 async def test_without_an_authorizer_a_hold_is_watched(world: World) -> None:

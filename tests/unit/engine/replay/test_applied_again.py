@@ -117,7 +117,7 @@ async def test_a_first_try_that_moved_nothing_is_planned_anew(world: World) -> N
     await world.job.reconcile()
 
     world.kafka.refuses["InitProducerId"] = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
-    assert "lacks rights on this transactional id" in str(await world.job.expect_error())
+    assert "isn't authorized for this transactional id" in str(await world.job.expect_error())
     del world.kafka.refuses["InitProducerId"]
     assert "Started" in world.traces.facts
     await delete(world)

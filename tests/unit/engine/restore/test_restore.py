@@ -426,7 +426,9 @@ async def test_a_restore_warns_that_groups_repeat_records_of_an_at_most_once_top
     await lose_everything(world)
     world.put("Topic", "orders", {"delivery": "AtMostOnce"})
     warnings = (await advance(world, 2, workers=False))["warnings"]
-    assert any("topic orders has delivery: AtMostOnce, and groups get their offsets" in one for one in warnings)
+    assert any(
+        "topic orders has delivery: AtMostOnce, but the restore resets consumer groups" in one for one in warnings
+    )
 
 
 @story

@@ -51,7 +51,7 @@ async def test_a_user_is_ready_only_when_every_broker_has_taken_its_right_away_a
     for _ in range(2):
         assert (await world.try_reconcile(world.user)).requeue_after == 10
         assert world.condition(world.user) == ("False", "KafkaUnreachable")
-        assert f"and {LATE} have different ACLs of User:shop" in world.message(world.user)
+        assert f"and {LATE} have different ACLs for User:shop" in world.message(world.user)
         assert not world.acls
         world.restart()
     del world.kafka.answer
@@ -75,7 +75,7 @@ async def test_a_deleted_user_stays_until_every_broker_has_taken_its_rights_away
     world.delete(world.user)
     error = await world.try_reconcile(world.user)
     assert isinstance(error, WaitingError)
-    assert "different ACLs of User:shop" in error.message
+    assert "different ACLs for User:shop" in error.message
     assert (world.exists(world.user), world.acls) == (True, set())
     del world.kafka.answer
     await world.settle(world.user)

@@ -33,8 +33,8 @@ def deny(kafka, requests):
     [
         (remove, PASSWORDS, WITH_PASSWORD, "passwords need the requests DescribeUserScramCredentials"),
         (remove, QUOTAS, WITH_QUOTA, "quotas need the requests DescribeClientQuotas"),
-        (deny, PASSWORDS, WITH_PASSWORD, "SCRAM credentials: Sluice's own user lacks rights"),
-        (deny, QUOTAS, WITH_QUOTA, "quotas: Sluice's own user lacks rights"),
+        (deny, PASSWORDS, WITH_PASSWORD, "SCRAM credentials: Sluice's own user isn't authorized"),
+        (deny, QUOTAS, WITH_QUOTA, "quotas: Sluice's own user isn't authorized"),
     ],
 )
 async def test_a_user_with_only_acls_comes_and_goes_beside_one_that_is_refused(restrict, requests, asking, words):

@@ -92,7 +92,7 @@ async def test_on_msk_with_iam_no_acl_stops_producers_and_the_condition_says_so(
     world.kafka.store_acl(CLIENT)
     window = await open_window(world)
     assert (world.acls, world.condition(window)) == ({CLIENT}, ("True", "Watched"))
-    assert "Producers can still write, because MSK applies no ACLs" in world.message(window)
+    assert "Producers can still write, because MSK doesn't apply ACLs" in world.message(window)
 
 
 async def test_without_an_authorizer_records_and_offsets_are_kept_all_the_same() -> None:

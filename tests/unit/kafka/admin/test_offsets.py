@@ -61,5 +61,5 @@ async def test_a_throttled_fetch_is_sent_again() -> None:
 
 
 async def test_a_fetch_that_stays_throttled_is_an_error_and_no_missing_batch() -> None:
-    with pytest.raises(KafkaUnreachableError, match="throttles"):
+    with pytest.raises(KafkaUnreachableError, match="is throttling"):
         await Throttling(100)._fetch_one(PLACE, END - 1, leader=0)

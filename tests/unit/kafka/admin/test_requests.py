@@ -109,7 +109,7 @@ async def test_a_throttled_request_waits_until_brokers_take_it(monkeypatch: pyte
 async def test_throttling_that_lasts_is_told_as_that_and_breaks_no_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(requests, "THROTTLED_SECONDS", 0.0)
     channel = Throttled(lambda _: False)
-    with pytest.raises(KafkaUnreachableError, match=r"topics: throttled by a quota: .*raise its quota"):
+    with pytest.raises(KafkaUnreachableError, match=r"topics: .* is throttled by a quota, .*increase the quota"):
         await channel.read(REQUEST, "topics")
     assert not channel.closed
 

@@ -103,7 +103,7 @@ async def test_a_broker_that_stays_behind_holds_up_no_revocation(
     with caplog.at_level("WARNING"):
         await admin.delete_acls_of("User:shop")
     assert kafka.acls == []
-    assert f"broker {LATE} may not know the changed ACLs of User:shop yet" in caplog.text
+    assert f"broker {LATE} may not have received the changed ACLs of User:shop yet" in caplog.text
 
 
 @pytest.mark.parametrize(("principals", "lists_of_all"), [(2, 0), (50, 1)])

@@ -65,7 +65,7 @@ async def test_where_it_may_not_be_looked_a_replay_goes_on(caplog: pytest.LogCap
         brokers.script(DescribeProducersRequest, "TOPIC_AUTHORIZATION_FAILED")
         await run(brokers)
         assert brokers.values == VALUES
-        assert "(KAFKA-20734): transactions in target-0: a right is missing" in caplog.text
+        assert "(KAFKA-20734): transactions in target-0: a required ACL is missing" in caplog.text
 
 
 async def test_where_brokers_dont_know_the_question_a_replay_goes_on(caplog: pytest.LogCaptureFixture) -> None:
@@ -74,4 +74,4 @@ async def test_where_brokers_dont_know_the_question_a_replay_goes_on(caplog: pyt
         brokers.kafka.unsupported.add("DescribeProducers")
         await run(brokers)
         assert brokers.values == VALUES
-        assert "this version of Kafka doesn't know the request" in caplog.text
+        assert "this version of Kafka doesn't support the request" in caplog.text

@@ -230,7 +230,7 @@ class TestObjects:
         hanging = thing(reason="KafkaUnreachable", deletionTimestamp=OLD, finalizers=["sluice.dev/topic"])
         (one,) = diagnose_object(hanging, NOW)
         assert one.reason == "DeletionHangs"
-        assert "sluice.dev/topic; its condition says: so it is" in one.what
+        assert "sluice.dev/topic; its Ready condition reports: so it is" in one.what
         assert not list(diagnose_object(thing(deletionTimestamp=NEW), NOW))
 
     def test_an_object_that_nobody_has_looked_at(self) -> None:
@@ -399,7 +399,7 @@ class TestOperator:
         deployment = operator().deployment | {"status": {"readyReplicas": 1, "conditions": [refused]}}
         (one,) = diagnose_cluster(seen(operators=[operator(deployment=deployment)]), NOW)
         assert (one.severity, one.reason) == (Severity.ERROR, "PodRefused")
-        assert one.what == "Kubernetes refuses its pods: failed quota"
+        assert one.what == "Kubernetes rejects its pods: failed quota"
 
     def test_a_webhook_that_trusts_nobody(self) -> None:
         hooks = [{"kind": "ValidatingWebhookConfiguration", "webhooks": [{"clientConfig": {}}]}, operator().webhooks[1]]
@@ -507,7 +507,7 @@ def test_partitions_that_take_no_writes_are_found_though_every_pod_runs() -> Non
     )
     (found,) = [one for one in diagnose_cluster(seen, NOW) if one.severity is Severity.CRITICAL]
     assert found.reason == "PartitionsUnavailable"
-    assert "2 without a leader, 5 with fewer replicas in sync than min.insync.replicas" in found.what
+    assert "2 without a leader, 5 with fewer in-sync replicas than min.insync.replicas" in found.what
 
 
 def test_a_replay_that_waits_for_its_archive_isnt_taken_for_the_archive() -> None:

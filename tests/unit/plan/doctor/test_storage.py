@@ -25,9 +25,9 @@ def storage_class(name: str, mode: str = "Immediate") -> Body:
 @pytest.mark.parametrize(
     ("named", "says"),
     [
-        (None, "it names no StorageClass, and the cluster has no default one"),
+        (None, "it specifies no StorageClass, and the Kubernetes cluster has no default class"),
         ("fast", "there is no StorageClass fast"),
-        ("slow", "StorageClass slow hasn't created it"),
+        ("slow", "StorageClass slow hasn't provisioned one"),
     ],
 )
 def test_a_claim_without_a_volume_says_why(named: str | None, says: str) -> None:

@@ -198,7 +198,7 @@ def test_an_age_that_is_missing_for_lack_of_a_timestamp_is_told_so() -> None:
 
 def test_lag_behind_an_open_transaction_is_told_so_once() -> None:
     first = told("", Lag(500, 1.0, blocked=True))
-    assert first.endswith("; a producer's open transaction holds the group up in topic a")
+    assert first.endswith("; the group is waiting for a producer's open transaction in topic a")
     assert told(first, Lag(600, 1.0, blocked=True)) == first
     assert "transaction" not in told(first, Lag(600, 1.0))
 

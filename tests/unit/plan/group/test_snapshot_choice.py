@@ -59,7 +59,7 @@ def test_the_last_one_before_the_time_is_taken_though_a_later_one_is_nearer() ->
     candidates = [taken(1), taken(-59), taken(-119), taken(-1, group="audit"), replace(taken(-2), name="a-1234abcd")]
     assert find_snapshot_by_time(AT_TEN, candidates, NOW) == taken(-59)
     assert describe_chosen_snapshot(taken(-59), TEN) == (
-        "snapshot billing-20261124t090100z is used as the position of group billing at 2026-11-24T10:00:00Z:"
+        "snapshot billing-20261124t090100z is used for the offsets of group billing at 2026-11-24T10:00:00Z:"
         " it was taken 59 minutes"
         " earlier"
     )
@@ -68,7 +68,7 @@ def test_the_last_one_before_the_time_is_taken_though_a_later_one_is_nearer() ->
 def test_the_snapshot_of_a_rewind_counts_and_the_plan_says_that_the_group_was_moved() -> None:
     before = replace(taken(-5), name="back-20261124t095500z-ab12")
     assert find_snapshot_by_time(AT_TEN, [taken(-59), before], NOW) == before
-    assert "their goals are used" in describe_chosen_snapshot(replace(before, rewound=True), TEN)
+    assert "the Rewind's offsets are used" in describe_chosen_snapshot(replace(before, rewound=True), TEN)
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_the_snapshot_of_a_rewind_counts_and_the_plan_says_that_the_group_was_mo
     [
         ([], NOW, "group billing has no snapshot in this namespace"),
         ([taken(5)], NOW, "oldest snapshot of group billing is billing-20261124t100500z, which was taken 5 minutes"),
-        ([taken(-121)], NOW, "2 hours 1 minute earlier, and snapshotAt.within allows 2h"),
+        ([taken(-121)], NOW, "2 hours 1 minute earlier, but snapshotAt.within allows only 2h"),
         ([taken(-5)], TEN - timedelta(minutes=1), "is in the future"),
     ],
 )

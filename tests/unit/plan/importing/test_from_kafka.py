@@ -98,7 +98,7 @@ def test_a_user_keeps_password_acls_and_quotas() -> None:
     assert not (changes.create)
     assert not (changes.delete)
     assert not quota_changes(spec, limits)
-    assert found.undeclared == ["quota controller_mutation_rate of user Shop: it stays as it is"]
+    assert found.undeclared == ["quota controller_mutation_rate of user Shop: a User can't declare this quota"]
 
 
 def test_principals_that_a_user_cant_be_are_named() -> None:
@@ -135,10 +135,10 @@ def test_all_that_keeps_a_user_out_is_named_at_once_with_the_remedy_in_kafka() -
     found = made(acls=(acl("User:shop"), *useless), quotas=(quota,))
     assert not found.manifests
     assert found.left_out == [
-        "User shop: a User can't declare ACLs without effect: Allow Write on Group shop, which Kafka never checks;"
-        " Allow Read on Topic orders for host gateway, which is no client's address as Kafka prints it; Allow Read on"
-        " Topic orders-* (Literal), since Kafka takes the name as it is. Delete or correct these in Kafka, and import"
-        " again",
+        "User shop: a User can't declare ACLs that have no effect: Allow Write on Group shop, which Kafka never checks;"
+        " Allow Read on Topic orders for host gateway, which Kafka never matches with a client's address; Allow Read on"
+        " Topic orders-* (Literal), because Kafka matches the name literally. Delete or correct these in Kafka, and"
+        " import again",
         "User shop: its quota request_percentage is 12.5, not a whole number of at least 1. Change it in Kafka, and"
         " import again",
     ]
@@ -153,7 +153,7 @@ def test_without_a_look_at_acls_no_user_is_written_since_it_would_remove_them() 
     found = made(passwords={"shop": {}}, unread={"ACLs": "a right is missing"})
     assert not found.manifests
     assert found.left_out == [
-        "ACLs: not read: a right is missing",
+        "ACLs couldn't be read: a right is missing",
         "User shop: its ACLs can't be read, so a manifest without them would remove them",
     ]
 
@@ -177,7 +177,7 @@ def test_what_an_object_declares_already_isnt_written_again() -> None:
 
     objects = [present("mine", "shared", "orders"), present("flights", "other", "flights")]
     found = made(objects, topics={"orders": topic(), "flights": topic()})
-    assert found.skipped == ["Topic orders: data/mine declares it already"]
+    assert found.skipped == ["Topic orders: data/mine already manages it"]
     (manifest,) = found.manifests
     assert manifest["metadata"]["name"] != "flights", "that object belongs to another cluster"
     assert manifest["spec"]["topicName"] == "flights"
@@ -188,8 +188,8 @@ def test_principals_from_rotations_become_no_users_of_their_own() -> None:
     present: Any = [{"kind": "User", "metadata": {"namespace": "data", "name": "shop"}, "spec": spec}]
     found = made(present, acls=(acl("User:shop~0123abcd"), acl("User:gone~0123abcd")))
     assert found.manifests == []
-    assert found.skipped == ["User shop~0123abcd: it is a login of shop, which is declared already"]
-    assert "a rotation of gone" in found.undeclared[0]
+    assert found.skipped == ["User shop~0123abcd: it is a login of shop, which already has a User object"]
+    assert "rotated the credentials of gone" in found.undeclared[0]
     (lookalike,) = made(present, passwords={"shop~20260302": {"SCRAM-SHA-512": 8192}}).manifests
     assert lookalike["spec"]["userName"] == "shop~20260302"
 
@@ -212,4 +212,4 @@ def test_of_several_objects_for_one_topic_the_report_names_the_one_that_has_it()
         {"kind": "Topic", "metadata": {"name": name, "namespace": "data"}, "spec": spec} for name in "abc"
     ]
     objects[1]["status"] = {"topicName": "orders"}
-    assert made(objects, topics={"orders": topic()}).skipped == ["Topic orders: data/b declares it already"]
+    assert made(objects, topics={"orders": topic()}).skipped == ["Topic orders: data/b already manages it"]

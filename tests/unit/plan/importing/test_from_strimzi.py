@@ -28,10 +28,10 @@ def test_a_topic() -> None:
         "config": {"retention.ms": "7200000", "cleanup.policy": "compact,delete", "preallocate": "true", "x": "1e3"},
     }
     assert not (found.left_out)
-    assert [note.partition(" here")[0].partition(" in Apache")[0] for note in found.notes] == [
-        "KafkaTopic shop: without spec.replicas, a new topic gets 3",
-        "KafkaTopic shop: for a Kafka that Sluice runs, the Topic is refused until you correct spec.config: x is no"
-        " setting of topics",
+    assert [note.partition(" for a new topic")[0].partition(" in Apache")[0] for note in found.notes] == [
+        "KafkaTopic shop: spec.replicas isn't set, so Sluice uses 3",
+        "KafkaTopic shop: in a cluster that Sluice runs, the Topic will be rejected until you correct spec.config:"
+        " x is no setting of topics",
     ]
 
 
@@ -182,10 +182,10 @@ def test_numbers_in_quotes_are_numbers_and_an_empty_setting_is_named() -> None:
         ({"spec": None, "partitions": 4}, "field partitions is in the wrong place"),
         ({"metadata": {"name": "orders", "spec": {}}}, "field metadata.spec is in the wrong place"),
         ({"metadata": "orders"}, "metadata isn't an object"),
-        ({"metadata": None}, "needs metadata.name"),
+        ({"metadata": None}, "metadata.name is missing"),
         ({"metadata": {"name": "Orders"}}, "Kubernetes doesn't allow"),
         ({"metadata": {"name": 1.1}}, "put it in quotes"),
-        ({"apiVersion": "kafka.example.com/v1"}, "this has apiVersion kafka.example.com/v1"),
+        ({"apiVersion": "kafka.example.com/v1"}, "this object has apiVersion kafka.example.com/v1"),
     ],
 )
 def test_an_object_of_the_wrong_shape_gets_no_manifest(parts: dict[str, Any], said: str) -> None:
@@ -215,7 +215,7 @@ def test_labels_stay_unless_they_name_the_owner_of_the_old_object() -> None:
         "annotations": {"argocd.argoproj.io/sync-wave": "2"},
     }
     assert found.notes[0].endswith("app.kubernetes.io/instance, meta.helm.sh/release-name")
-    assert "version in metadata.labels isn't text" in found.left_out[0]
+    assert "version in metadata.labels isn't a string" in found.left_out[0]
 
 
 def test_a_certificates_validity_becomes_lifetime_and_overlap() -> None:
@@ -240,7 +240,7 @@ def test_a_field_that_only_the_second_of_two_copies_has_is_named_once() -> None:
     limited = build_user("shop", "prod", quotas={"controllerMutationRate": 2})
     found = convert_strimzi([build_user("shop", "prod"), limited, limited], "shared", None)
     assert len(found.manifests) == 1
-    assert found.left_out == ["KafkaUser shop: spec.quotas.controllerMutationRate has no counterpart"]
+    assert found.left_out == ["KafkaUser shop: spec.quotas.controllerMutationRate has no equivalent in Sluice"]
 
 
 def test_objects_of_several_namespaces_are_not_given_to_one_cluster_without_a_word() -> None:
@@ -257,7 +257,7 @@ def test_a_setting_that_admission_would_refuse_stays_and_is_named() -> None:
     assert found.manifests[0]["spec"]["config"].keys() == {"retention.bytes", "unclean.leader.election.enable"}
     assert found.left_out == ["KafkaTopic shop: spec.config.min.insync.replicas two: set a whole number, at least 1"]
     (note,) = found.notes
-    assert "the Topic is refused until you correct spec.config: retention.bytes can't be" in note
+    assert "the Topic will be rejected until you correct spec.config: retention.bytes can't be" in note
 
 
 @pytest.mark.parametrize("host", [10, 10.1, ["10.0.0.1"], {"ip": "10.0.0.1"}])
@@ -274,4 +274,4 @@ def test_namespaces_that_share_a_cluster_cannot_both_have_a_topic() -> None:
     ]
     found = convert_strimzi(bodies, "shared", None, home="kafka")
     assert (found.manifests, "the name orders in Kafka" in found.left_out[0]) == ([], True)
-    assert found.notes[0].startswith("objects of the namespaces live, test are all for one cluster")
+    assert found.notes[0].startswith("the objects from namespaces live, test all refer to the same cluster")

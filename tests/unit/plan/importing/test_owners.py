@@ -41,8 +41,8 @@ def test_what_a_tenant_declares_gets_no_second_object_that_would_outlast_its_rev
     found = imported(body("User", "shop", "shop.app", userName="shop.app"), body("Topic", "shop", "shop.orders"))
     assert names(found) == ["plain"]
     assert found.skipped == [
-        "Topic shop.orders: shop/shop.orders declares it already",
-        "User shop.app: shop/shop.app declares it already",
+        "Topic shop.orders: shop/shop.orders already manages it",
+        "User shop.app: shop/shop.app already manages it",
     ]
     assert not found.of_tenants
 

@@ -39,7 +39,7 @@ async def test_by_time_it_says_which_snapshot_it_took_and_how_far_that_is(world:
     await world.rewind.complete(to=AT_TWO)
     assert world.rewind.list_offsets() == [40] * 3
     assert (
-        f"{NAME} is used as the position of group billing at 2026-01-01T14:00:00Z: it was taken 25 seconds earlier"
+        f"{NAME} is used for the offsets of group billing at 2026-01-01T14:00:00Z: it was taken 25 seconds earlier"
         in world.job.message()
     )
 
@@ -48,7 +48,7 @@ async def test_by_time_it_says_which_snapshot_it_took_and_how_far_that_is(world:
 @pytest.mark.parametrize(
     ("stored", "why"),
     [
-        ({"offset": 4}, "Kafka has deleted records that follow snapshot"),
+        ({"offset": 4}, "Kafka has deleted records that come after the offsets in snapshot"),
         ({"topic_id": "former"}, "was deleted and created again"),
         ({"space": "other"}, "in this namespace"),
     ],
@@ -79,7 +79,7 @@ async def test_a_time_after_a_rewind_leads_to_its_goal_and_not_to_where_the_grou
     world.rewind.commit(60, 60, 60)
     await world.rewind.complete(to={"snapshotAt": {"time": time.isoformat()}}, uid="2")
     assert world.rewind.list_offsets() == [20] * 3
-    assert "their goals are used. To undo the Rewind" in world.job.message()
+    assert "the Rewind's offsets are used instead. To undo the Rewind" in world.job.message()
 
 
 async def test_nothing_moves_while_kafka_hides_a_topic_of_the_consumer_group(world):
