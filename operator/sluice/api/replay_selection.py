@@ -39,15 +39,18 @@ class KeySelection(Model):
         )
     )
 
-    exact: Exact | None = Field(default=None, description="Keys, as UTF-8; one of them has to match.")
-    prefix: Prefixes | None = Field(default=None, description="Beginnings of keys, as UTF-8; one of them has to match.")
+    exact: Exact | None = Field(default=None, description="Selects records whose key, read as UTF-8, is in this list.")
+    prefix: Prefixes | None = Field(
+        default=None, description="Selects records whose key, read as UTF-8, starts with one of these prefixes."
+    )
     regex: Regex | None = Field(
         default=None,
         description="A regular expression (RE2) that matches part of the key, read as UTF-8. With `^` and `$`, it has to match the whole key.",
     )
     hash_range: HashRange | None = Field(
         default=None,
-        description="A percentage of all keys, by murmur2, the hash of Kafka's default partitioner: `to: 10` takes 10 % of the keys, from all partitions.",
+        description="Selects a percentage of all keys by their murmur2 hash, which Kafka's default partitioner uses. For "
+        "example, `to: 10` selects 10 % of the keys, from all partitions.",
     )
 
 
@@ -62,12 +65,12 @@ class HeaderSelection(Model):
     )
 
     name: HeaderName = Field(description="Name of the header.")
-    exact: Exact | None = Field(default=None, description="Values, as UTF-8; one of them has to match.")
+    exact: Exact | None = Field(default=None, description="The header's value, read as UTF-8, must be in this list.")
     prefix: Prefixes | None = Field(
-        default=None, description="Beginnings of the value, as UTF-8; one of them has to match."
+        default=None, description="The header's value, read as UTF-8, must start with one of these prefixes."
     )
     regex: Regex | None = Field(default=None, description="A regular expression (RE2) that matches part of the value.")
-    absent: bool = Field(default=False, description="Take records without this header.")
+    absent: bool = Field(default=False, description="Select records that don't have this header.")
 
 
 class ValueSelection(Model):
@@ -76,15 +79,26 @@ class ValueSelection(Model):
     cel: str = Field(
         min_length=1,
         max_length=4096,
-        description="A CEL expression. Records for which it is true are taken. It can use `value` (in the shape of the current `schema` of the source's Topic, or else read as JSON; `null` for a tombstone), `valueText` (the bytes of the value as UTF-8, whatever its schema; empty for a tombstone), `schemaId` and `schemaVersion` (of the version that wrote the value; `null` if unknown), `key` (as UTF-8; `null` if there is none), `headers` (a map of UTF-8), `keyHex` and `valueHex` (the bytes in hexadecimal, or `null`), `headersHex` (for each name, a list of such values), `timestamp` (a timestamp), and `offset` and `partition` of the source.",
+        description="A CEL expression. Records for which it is true are selected. The variables are `value` (in the "
+        "shape of the current `schema` of the source's Topic, or read as JSON if there is none; `null` for a "
+        "tombstone), `valueText` (the bytes of the value as UTF-8, whatever its schema; empty for a "
+        "tombstone), `schemaId` and `schemaVersion` (of the version that the value was written with; `null` "
+        "if unknown), `key` (as UTF-8; `null` if there is none), `headers` (a map of UTF-8), `keyHex` and "
+        "`valueHex` (the bytes in hexadecimal, or `null`), `headersHex` (for each name, a list of such "
+        "values), `timestamp` (a timestamp), and `offset` and `partition` of the source.",
     )
     framing: Framing = Field(
         default=Framing.NONE,
-        description="`Confluent`: the JSON comes after a zero byte and a schema id of four bytes. It isn't needed if the source's Topic has a schema with this `framing`.",
+        description="Set it to `Confluent` if a zero byte and a four-byte schema id precede the JSON. This isn't needed "
+        "if the source's Topic has a schema with this `framing`.",
     )
     on_error: OnError = Field(
         default=OnError.FAIL,
-        description="What to do with a record for which the expression can't be evaluated, because its value can't be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record. `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected. With both, `status.progress.expressionProblems` counts such records by cause.",
+        description="What to do with a record for which the expression can't be evaluated, because its value can't be "
+        "read, a field is missing, or a field has the wrong type. `Fail`: the replay fails, and reports the "
+        "record's offset. `Exclude`: the record is left out (counted in `filtered`). `Include`: the record "
+        "is selected. With `Exclude` and `Include`, `status.progress.expressionProblems` counts such records "
+        "by cause.",
     )
 
 
@@ -122,7 +136,8 @@ class Selection(Model):
     )
     latest_per_key: bool = Field(
         default=False,
-        description="Take only the last selected record of each key, which may be a tombstone. Records without a key are left out.",
+        description="Copy only the last selected record of each key, which may be a tombstone. Records without a key are "
+        "left out.",
     )
 
 
@@ -149,11 +164,14 @@ class SkipPresent(Model):
     )
 
     by: SkipPresentBy = Field(
-        description="How records are recognised. `Provenance`: by the header `sluice-replay-source`, which a replay adds if it has `provenance: Headers`. `Header`: by a header whose value identifies a record. `Field`: by a field of the value that identifies it.",
+        description="How the replay recognises records that are already in the target. `Provenance`: by the header "
+        "`sluice-replay-source`, which a replay adds if it has `provenance: Headers`. `Header`: by a header "
+        "whose value identifies a record. `Field`: by a field of the value that identifies it.",
     )
     header: HeaderName | None = Field(
         default=None,
-        description="With `by: Header`: name of the header. If a record has it more than once, the last one counts. Records without it are copied.",
+        description="With `by: Header`: name of the header. If a record has it more than once, the last value is used. "
+        "Records without it are copied.",
     )
     field: str | None = Field(
         default=None,
@@ -193,7 +211,8 @@ class HeaderChanges(Model):
         ),
         cel(
             "!has(self.rename) || !('' in self.rename) && self.rename.all(name, !self.rename[name].startsWith('sluice-replay-'))",
-            "headers.rename needs an old and a new name, and the new one can't start with sluice-replay-: replays set such headers themselves",
+            "headers.rename needs an old and a new name, and the new one can't start with sluice-replay-: that "
+            "prefix is reserved for the headers that replays add",
         ),
     )
 
@@ -201,7 +220,7 @@ class HeaderChanges(Model):
     rename: dict[str, HeaderName] = Field(
         default_factory=dict,
         max_length=50,
-        description="Headers to rename, as a map from the present name to the new name.",
+        description="Headers to rename, as a map from the current name to the new name.",
     )
 
 

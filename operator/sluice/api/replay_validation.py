@@ -38,7 +38,9 @@ class Validation(Model):
 
     on_invalid: OnInvalid = Field(
         default=OnInvalid.FAIL,
-        description="`Fail`: the replay fails at the first invalid record; records that were committed before it stay in the target. `Skip`: invalid records are left out and counted. `DeadLetter`: they go to `deadLetterTopic`, each once, and are counted.",
+        description="`Fail`: the replay fails at the first invalid record; records that were committed before it remain "
+        "in the target. `Skip`: invalid records are left out and counted. `DeadLetter`: invalid records are "
+        "written to `deadLetterTopic` exactly once, and are counted.",
     )
     dead_letter_topic: str | None = Field(
         default=None,
@@ -46,11 +48,17 @@ class Validation(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"validation.deadLetterTopic {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic for invalid records. The topic must exist, and have all partition numbers that are copied from the source. It can't be the source or a target. The records keep partition, key, value, timestamp and headers, and get `sluice-dead-letter-reason`, `sluice-dead-letter-source` (topic/partition/offset) and `sluice-dead-letter-job`.",
+        description="Name in Kafka of the topic for invalid records. The topic must exist, and have every partition that "
+        "is copied from the source. It can't be the source or a target. The records keep partition, key, "
+        "value, timestamp and headers, and get the headers `sluice-dead-letter-reason`, "
+        "`sluice-dead-letter-source` (topic/partition/offset) and `sluice-dead-letter-job`.",
     )
     samples: Samples = Field(
         default=Samples.REDACTED,
-        description="How much of a record's contents is shown in `status.progress.invalidRecords`, in error messages, and in `status.estimate` of a dry run. `Redacted`: only the record's position, and which part of the schema it breaks. `Full`: also a description of the error, and the beginning of key and value. Everybody who may read ReplayJobs can read what is shown.",
+        description="How much of a record's contents is shown in `status.progress.invalidRecords`, in error messages, "
+        "and in `status.estimate` of a dry run. `Redacted`: only the record's partition and offset, and the "
+        "part of the schema that it violates. `Full`: also a description of the error, and the beginning of "
+        "key and value. Anyone who can read ReplayJobs can see this information.",
     )
 
 
@@ -58,7 +66,7 @@ class InvalidRecord(Model):
     """A record of the source whose value isn't what the target's schema says, or that can't be sent back."""
 
     topic: str | None = Field(
-        default=None, description="Source topic of the record. Present only if the replay has several."
+        default=None, description="Source topic of the record. Set only if the replay has several source topics."
     )
     partition: int = Field(description="Partition of the record.")
     offset: int = Field(description="Offset of the record.")

@@ -47,8 +47,8 @@ class SchemaRegistry(Model):
         max_length=500,
         pattern=r"^https?://[a-zA-Z0-9._:\[\]-]+(/[a-zA-Z0-9._~/%-]*)?$",
         json_schema_extra=pattern_message(
-            "url has to be one URL that begins with https:// or http://, without credentials or a query; credentials"
-            " go into the Secret of secretName"
+            "url has to be one URL that begins with https:// or http://, without credentials or a query; put "
+            "credentials in the Secret that secretName refers to"
         ),
         description="Address of the registry. For Apicurio it ends with the path of Confluent's API, such as `/apis/ccompat/v7`.",
     )
@@ -91,17 +91,19 @@ class SchemaSource(Model):
     imports: dict[str, ImportedFile] | None = Field(
         default=None,
         max_length=MAX_IMPORTS,
-        description="The files that this version refers to, by name. Protovalidate's files may be left out if `schema.imports` has them.",
+        description="The files that this version refers to, by name. Protovalidate's files can be omitted if they are in "
+        "`schema.imports`.",
     )
     message: MessageName | None = Field(
-        default=None, description="Protobuf: the values' message in this version. Default: `schema.message`."
+        default=None,
+        description="For Protobuf, the message type of the values in this version. Default: `schema.message`.",
     )
 
 
 class EarlierVersion(SchemaSource):
     """An earlier version of a topic's schema."""
 
-    id: SchemaId | None = Field(default=None, description="The id in front of values of this version.")
+    id: SchemaId | None = Field(default=None, description="The schema id that precedes values of this version.")
     guid: SchemaGuid | None = Field(default=None, description="The GUID in the header of records of this version.")
 
 
@@ -115,15 +117,17 @@ class TopicSchema(Model):
         ),
         cel(
             "self.framing == 'Confluent' || !(has(self.registry) || has(self.schemaGuid) || (has(self.versions) && (self.format == 'Avro' || self.versions.exists(v, has(v.id) || has(v.guid)))))",
-            "without a schema id, a record doesn't say which version wrote it: set framing: Confluent (for an id in front or in a header), or remove registry, schemaGuid and versions",
+            "without a schema id, Sluice can't determine which version a record was written with: set framing: "
+            "Confluent (for an id before the value or in a header), or remove registry, schemaGuid and versions",
         ),
         cel(
             "has(self.definition) || (has(self.registry) && self.registry == 'Follow' && !has(self.imports))",
-            "set schema.definition; only registry: Follow without imports works without one",
+            "set schema.definition; it can be omitted only with registry: Follow and no imports",
         ),
         cel(
             "!has(self.registry) || !(has(self.versions) || has(self.schemaId) || has(self.schemaGuid))",
-            "with schema.registry, the registry has the versions and their ids: remove versions, schemaId and schemaGuid",
+            "with schema.registry, the versions and their ids come from the registry: remove versions, schemaId and "
+            "schemaGuid",
         ),
         cel(
             "!has(self.subject) || has(self.registry)",
@@ -131,7 +135,8 @@ class TopicSchema(Model):
         ),
         cel(
             "!has(self.versions) || self.framing != 'Confluent' || ((has(self.schemaId) || has(self.schemaGuid)) && self.versions.all(v, has(v.id) || has(v.guid)))",
-            "records name their version by an id: set schemaId or schemaGuid for definition, and id or guid in each of versions",
+            "each version needs the id that its records carry: set schemaId or schemaGuid for definition, and id or "
+            "guid in each of versions",
         ),
         cel(
             "!has(self.schemaGuid) || has(self.versions)",
@@ -160,24 +165,29 @@ class TopicSchema(Model):
     )
     definition: Definition | None = Field(
         default=None,
-        description="The current version of the schema, as a string, so that Kubernetes stores it unchanged. With `registry: Follow` it may be left out; the subject's latest version is then the current one.",
+        description="The current version of the schema, as a string, so that Kubernetes stores it unchanged. If you omit "
+        "it with `registry: Follow`, the subject's latest version is the current version.",
     )
     imports: dict[str, ImportedFile] | None = Field(
         default=None,
         max_length=MAX_IMPORTS,
-        description="The files that `definition` refers to, directly or through each other. A key is the full name of an Avro type, the file in a `$ref`, or the path of a Protobuf import. Sluice fetches no file.",
+        description="The files that `definition` refers to, directly or indirectly. Each key is the full name of an Avro "
+        "type, the file in a `$ref`, or the path of a Protobuf import. Sluice never downloads files.",
     )
     message: MessageName | None = Field(
         default=None,
-        description="Protobuf: full name of the values' message, such as `shop.Order`. Default: the first message of `definition`.",
+        description="For Protobuf, the full name of the values' message type, such as `shop.Order`. Default: the first "
+        "message of `definition`.",
     )
     framing: Framing = Field(
         default=Framing.NONE,
-        description="`Confluent`: each record names its schema as Confluent's serializers do: in the header `__value_schema_id`, or else by a zero byte and an id of four bytes in front of the value.",
+        description="Set it to `Confluent` if each record identifies its schema in the way of Confluent's serializers: "
+        "in the header `__value_schema_id`, or with a zero byte and a four-byte id before the value.",
     )
     key_framing: Framing = Field(
         default=Framing.NONE,
-        description="`Confluent`: keys have a schema id too, of the subject `<topic>-key`. An Erasure then finds a key under any id, and a replay to another registry translates the id.",
+        description="Set it to `Confluent` if keys also carry a schema id, from the subject `<topic>-key`. An Erasure "
+        "then finds a key under any id, and a replay to another registry translates the id.",
         json_schema_extra=omit_default(),
     )
     schema_id: SchemaId | None = Field(
@@ -190,11 +200,13 @@ class TopicSchema(Model):
     versions: list[EarlierVersion] | None = Field(
         default=None,
         max_length=MAX_VERSIONS,
-        description="Without a registry: the earlier versions, oldest first. Each record is read with the version that wrote it.",
+        description="The earlier versions, oldest first, if you don't use a registry. Each record is read with the "
+        "version that it was written with.",
     )
     registry: RegistryUse | None = Field(
         default=None,
-        description="Take the versions from the cluster's `schemaRegistry`. `Follow` only reads the subject. `Register` also registers `definition` and `imports`. Sluice never deletes a subject or a version.",
+        description="Read the versions from the cluster's `schemaRegistry`. `Follow` only reads the subject. `Register` "
+        "also registers `definition` and `imports`. Sluice never deletes a subject or a version.",
     )
     subject: str | None = Field(
         default=None,
@@ -206,7 +218,10 @@ class TopicSchema(Model):
     )
     compatibility: Compatibility | None = Field(
         default=None,
-        description="Changes of `definition` that are allowed. `Backward`: the new version reads earlier values. `Forward`: earlier versions read new values. `Full`: both. `None`: any change. Default: `Backward` with `versions` or `registry`; without these, a breaking change only gets a warning. With `registry: Register`, Sluice sets the subject's level if this field is set.",
+        description="Changes of `definition` that are allowed. `Backward`: the new version can read old records. "
+        "`Forward`: earlier versions can read new records. `Full`: both. `None`: any change. Default: "
+        "`Backward` with `versions` or `registry`; without these, a breaking change only causes a warning. "
+        "With `registry: Register`, Sluice sets the subject's level if this field is set.",
     )
     against: Against | None = Field(
         default=None,
@@ -216,7 +231,9 @@ class TopicSchema(Model):
         default=None,
         min_length=1,
         max_length=64,
-        description="Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected, or that uses a Protobuf number again, shows a hash for this field too.",
+        description="Confirms a version whose compatibility Sluice can neither prove nor disprove. Set it to the hash in "
+        "the error message. The same confirmation is needed to remove or correct an earlier version, or to "
+        "reuse a Protobuf field number.",
     )
     check_formats: bool = Field(
         default=True,
@@ -240,7 +257,9 @@ class TopicSchema(Model):
 class VersionStatus(Model):
     """A version of a topic's schema."""
 
-    version: int | None = Field(default=None, description="Number in the subject, or place in `spec.schema.versions`.")
+    version: int | None = Field(
+        default=None, description="Version number in the subject, or index in `spec.schema.versions`, from 1."
+    )
     id: int | None = Field(default=None, description="Schema id.")
     guid: str | None = Field(default=None, description="GUID, if it is known.")
     hash: str | None = Field(default=None, description="Hash of the definition and its imports.")
@@ -254,7 +273,9 @@ class SchemaStatus(VersionStatus):
     """The last version of a topic's schema that Sluice has accepted, and all known versions."""
 
     subject: str | None = Field(default=None, description="Subject in the cluster's registry.")
-    registry: RegistryUse | None = Field(default=None, description="Whether the Topic registers in the subject.")
+    registry: RegistryUse | None = Field(
+        default=None, description="Whether this Topic registers versions in the subject."
+    )
     versions: list[VersionStatus] = Field(
         default_factory=list, description="All versions, oldest first, including those soft-deleted in the registry."
     )

@@ -96,6 +96,6 @@ def _compile(text: str, finish: Callable[[Scope, Any], Any]) -> Expression:
         try:
             return finish(scope, root(scope))
         except RecursionError:
-            raise NotEvaluatedError("it or the value is nested too deeply") from None
+            raise NotEvaluatedError("the expression or the value is nested too deeply") from None
 
     return Expression(frozenset(parser.names), evaluate, next(map(str, parser.mistakes), None))

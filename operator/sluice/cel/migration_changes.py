@@ -219,9 +219,13 @@ class _Tracer:
         for alternative in value.types:
             pair = alternative.fields, tuple(other.fields for other in target if other.fields)
             if alternative.names and known:
-                self.converted.append(f"{_name(path)} keeps the name of its enum's value, not its number")
+                self.converted.append(
+                    f"{_name(path)} is converted by the name of the enum value, so its number can change"
+                )
                 if missing := [name for name in alternative.names if not _has_like(name, known)]:
-                    self._warn(path, f"the target's enum lacks {', '.join(missing[:5])}, so such records are invalid")
+                    self._warn(
+                        path, f"the target's enum doesn't include {', '.join(missing[:5])}, so such records are invalid"
+                    )
             elif alternative.kind in (dict, list) and not (alternative.fields and pair in outer):
                 parts: dict[str, list[_Value]] = {
                     step: [_Source((*value.path, step), _find_part((alternative,), step))]
@@ -244,13 +248,13 @@ class _Tracer:
             if name not in parts and name in chosen.without_default:
                 self._warn((*path, name), "the expression doesn't set it, and it has no default")
             elif name not in parts:
-                self.defaulted.append(_name((*path, name)) + (" (it stays unset)" if self._to_json else ""))
+                self.defaulted.append(_name((*path, name)) + (" (remains unset)" if self._to_json else ""))
         for step, values in parts.items():
             types = _find_part((chosen,), step)
             if not types:
                 self._warn((*path, step), "the target's schema has no such field, so records that have it are invalid")
             elif chosen.fields and step not in (*chosen.fields, _ITEM):
-                self.undeclared.append(f"{_name((*path, step))} (it stays in the value, undeclared)")
+                self.undeclared.append(f"{_name((*path, step))} (kept in the value as an undeclared field)")
             self.write(values, types, (*path, step), outer)
 
 

@@ -42,7 +42,7 @@ def find_doubts(node: Syntax, part_of: PartOf, *, is_migration: bool) -> Iterato
             nanos = NANOS_IN[unit]
             to_seconds = f"* {nanos // _SECOND}" if nanos > _SECOND else f"/ {_SECOND // nanos}"
             yield (
-                f"takes the number as seconds, but the schema says {unit}",
+                f"interprets the number as seconds, but the schema specifies {unit}",
                 count.replace(f"{count.text} {to_seconds}"),
             )
     elif node.kind == "operator" and node.name in ("==", "!=", *_ORDERS):
@@ -67,7 +67,13 @@ def _find_in_comparison(whole: TypedPart, operand: TypedPart, other: TypedPart, 
     ):
         first, second = (part_of(part).text for part in whole.syntax.parts)
         edit = whole.replace(f"timestamp({first}) {sign} timestamp({second})", is_comparison=True)
-        yield "compares text, which is wrong for times in another zone or with other digits", edit
+        yield (
+            (
+                "compares text, which gives wrong results for times in a different time zone or with a different "
+                "precision"
+            ),
+            edit,
+        )
 
 
 def _is_time_as_text(node: Syntax) -> bool:

@@ -270,7 +270,7 @@ def _rank(value: Any, other: Any) -> Any:
         return value.number
     if type(value) is str and type(other) is ProtobufEnum:
         if value not in other.numbers:
-            raise NotEvaluatedError(f"the enum {other.enum} is ordered against a name that it doesn't have")
+            raise NotEvaluatedError(f"the enum {other.enum} is compared with a name that isn't one of its values")
         return other.numbers[value]
     return untag(value)
 
@@ -506,5 +506,7 @@ def export_result(scope: Scope, value: Any) -> Any:
     if kind is list:
         return [export_result(scope, item) for item in value]
     if kind is CelOptional or kind is CelType:
-        raise NotEvaluatedError(f"its result holds a value of the type {name_type(value)}, which no record can")
+        raise NotEvaluatedError(
+            f"its result contains a value of the type {name_type(value)}, which can't be stored in a record"
+        )
     return int(value) if kind is UInt else value

@@ -30,7 +30,7 @@ from sluice.schema.versions import VersionFinder
 
 _MOST_FINDINGS: Final = 3
 _MOST_ROUNDS: Final = 4
-"""How often corrections are applied. Correcting a field can reveal a mistake in its comparison or its path."""
+"""The most rounds of corrections. Correcting a field can reveal a mistake in its comparison or its path."""
 _LONGEST_SHOWN: Final = 300
 _ID_KINDS: Final = {str, bytes, int, float, object}
 _UNVALIDATED: Final = "To find records that break the schema, put dyn() around the value, as in dyn(value).id"
@@ -162,7 +162,7 @@ def _allow_for_other_versions(
         there = [finding.syntax for finding in find(text, types) if finding.result is not None]
         # A mistake inside a part makes the part's type unknown, so the part isn't proved right for that version.
         elsewhere |= {at for at in places if not any(at[0] <= node.begin and node.end <= at[1] for node in there)}
-    shape = "the version that wrote it" if is_migration else "the current version"
+    shape = "the version that it was written with" if is_migration else "the current version"
     note = f" (this fits another version of the schema, but a value has the shape of {shape})"
     return [
         finding._replace(result=finding.result if finding.is_decisive else None, message=finding.message + note)

@@ -243,7 +243,7 @@ class _TypeChecker:
         maps = [alternative for alternative in parent.types if alternative.kind is dict]
         if parent.kinds == {dict} and all(key.syntax.value in map_type.always_set for map_type in maps):
             text, is_nullable = self._get_text(field), rules.may_be_equal(found, NULL)
-            why = f"the field is there even if it is {'null' if is_nullable else 'empty or zero'}"
+            why = f"the field is present even if it is {'null' if is_nullable else 'empty or zero'}"
             edit = self._make_part(node).replace(f"{text} {'==' if is_negated else '!='} null", is_comparison=True)
             result = FixedResult.FALSE if is_negated else FixedResult.TRUE
             self._judge_presence_test(node, need, result, text, why, edit if is_nullable else None)

@@ -23,10 +23,13 @@ from sluice.plan.text import format_count
 
 _MARKS: Final = (API_VERSION, f"{GROUP}/v", "apiVersion: sluice", "clusterRef")
 """A file in a folder is read if it has one of these."""
-_RENDER: Final = "check the output of kubectl kustomize FOLDER, with - as the path"
+_RENDER: Final = "render it first, with kubectl kustomize FOLDER | kubectl sluice check -"
 _TEMPLATE: Final = "it is a template. Render it first, such as with helm template or envsubst, and check the output"
 _ONE_LIST: Final = "kubectl can't apply an array, or a List within a List: make the objects the items of one kind: List"
-_FORMER: Final = "for a Git ref, use its files: git worktree add --detach /tmp/old REF, then --against /tmp/old/FOLDER"
+_FORMER: Final = (
+    "to compare with a Git ref, check it out first: git worktree add --detach /tmp/old REF, then --against "
+    "/tmp/old/FOLDER"
+)
 
 
 @dataclass
@@ -60,7 +63,7 @@ def run_check(sources: Sequence[str], against: Sequence[str], namespace: str, ou
         fail("standard input can be read only once: write the other manifests to a file", 2)
     for source in (*sources, *against):
         if source != "-" and not (source and Path(source).exists()):
-            fail(f"{source!r} is no file or folder" + (f": {_FORMER}" if source in against else ""), 2)
+            fail(f"{source!r} isn't a file or directory" + (f": {_FORMER}" if source in against else ""), 2)
     new, old = _read_set(sources, namespace), _read_set(against, namespace)
     new.findings += new.remarks
     for found in old.findings:
@@ -70,12 +73,17 @@ def run_check(sources: Sequence[str], against: Sequence[str], namespace: str, ou
             message = f"not compared with --against: {found['message']}"
             new.findings.append({**found, "level": level.value, "message": message})
     if not new.places and new.is_whole:
-        why = f"found no object of Sluice in {', '.join(sources)}. Name a folder with manifests, or render them first"
+        why = (
+            f"found no Sluice objects in {', '.join(sources)}. Specify a directory that contains manifests, or "
+            "render the manifests first"
+        )
         new.report(ManifestFinding(CheckLevel.ERROR, why))
     elif not old.places and old.is_whole:
-        why = "--against has no object of Sluice" if against else "--against isn't set"
+        why = "--against contains no Sluice objects" if against else "--against isn't set"
         new.report(
-            ManifestFinding(CheckLevel.UNCHECKED, f"{why}, so every object counts as new, and no change is judged")
+            ManifestFinding(
+                CheckLevel.UNCHECKED, f"{why}, so every object is treated as new, and changes aren't checked"
+            )
         )
     change = ManifestChange(new.bodies, old.bodies, old.invalid, datetime.now(UTC))
     for key in new.bodies:
@@ -110,7 +118,7 @@ def _read_set(sources: Sequence[str], namespace: str) -> _ManifestSet:
         found.is_whole &= not files.unread
         found.faults |= files.malformed
         for file in (file for file, kinds in files.patched_kinds.items() if kinds & KINDS.keys()):
-            found.report(ManifestFinding(CheckLevel.INCOMPLETE, f"{file} changes objects of Sluice: {_RENDER}"))
+            found.report(ManifestFinding(CheckLevel.INCOMPLETE, f"{file} patches Sluice objects: {_RENDER}"))
         for level, messages in ((CheckLevel.ERROR, files.unread), (CheckLevel.UNCHECKED, files.notes)):
             for message in messages:
                 found.report(ManifestFinding(level, message))
@@ -155,13 +163,13 @@ def _add_object(found: _ManifestSet, body: Body, place: DocumentPlace, namespace
     metadata = {**metadata, "name": metadata.get("name") or drawn, "namespace": metadata.get("namespace") or namespace}
     key = Key(str(body.get("kind")), str(metadata["namespace"]), str(metadata["name"]))
     if key.kind not in KINDS or body.get("apiVersion") != API_VERSION:
-        why: str | None = f"set apiVersion: {API_VERSION}, and as kind one of {', '.join(KINDS)}"
+        why: str | None = f"set apiVersion: {API_VERSION}, and set kind to one of {', '.join(KINDS)}"
     elif not key.name:
         why = "set metadata.name"
     elif any(mark in part for part in key for mark in ("{{", "${")):
         why = _TEMPLATE
     elif (first := found.places.get(key)) is not None:
-        why = f"it is also in {first.file}:{first.find_line(())}: remove one, or check each environment by itself"
+        why = f"it is also in {first.file}:{first.find_line(())}: remove one, or check each environment separately"
     else:
         why = describe_bad_name(key.kind, key.name) or describe_bad_name("Namespace", key.namespace)
     found.places.setdefault(key, place)

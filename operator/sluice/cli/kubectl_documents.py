@@ -64,7 +64,7 @@ def read_documents(data: bytes) -> list[ManifestDocument]:
         documents.append(ManifestDocument(parsed.build_value(), chunk, line, parsed.remarks))
     for document in documents if "\ufffd" in text and "\ufffd" not in data.decode(encoding, errors="ignore") else ():
         if (at := document.text.find("\ufffd")) >= 0:
-            why = "this line isn't in UTF-8, so kubectl replaces some of its letters: save the file in that encoding"
+            why = "this line isn't in UTF-8, so kubectl replaces some of its characters: save the file in UTF-8"
             document.remarks.append(ReadingRemark(document.first_line + document.text.count("\n", 0, at), why))
     return [document for document in documents if document.value is not None]
 
@@ -96,7 +96,7 @@ def _read_json(text: str) -> tuple[list[ManifestDocument], int]:
         except json.JSONDecodeError as error:
             if len(documents) > 1:
                 raise ValueError(
-                    f"line {error.lineno} isn't JSON, as the documents before it are: {error.msg}"
+                    f"line {error.lineno} isn't JSON, although the documents before it are: {error.msg}"
                 ) from None
             # kubectl goes on in the next line, or at the first character of this one that isn't white space.
             return documents, text.find("\n", end, start) + 1 or start

@@ -113,7 +113,7 @@ class YamlDocument:
         if event.style == '"' and "\\/" in re.findall(
             r"\\.", self._text[event.start_mark.index : event.end_mark.index]
         ):
-            raise ValueError(f"line {node.line} has the escape \\/, which kubectl doesn't know: write /")
+            raise ValueError(f"line {node.line} has the escape \\/, which kubectl doesn't support: write /")
 
     def build_value(self) -> Any:
         """The document as the JSON that kubectl makes of it."""
@@ -195,11 +195,9 @@ def _read_scalar(node: YamlNode) -> Any:
 
 def remark_on_duplicate(line: int, name: str) -> ReadingRemark:
     """The remark on a key that a mapping has twice, with different values."""
-    why = (
-        f"the field {name} is there a second time, and kubectl drops the first: remove one, or put --- between objects"
-    )
+    why = f"the field {name} appears twice, and kubectl ignores the first value: remove one, or put --- between objects"
     return ReadingRemark(line, why, is_error=True)
 
 
 def _remark_on_merge(line: int, name: str) -> ReadingRemark:
-    return ReadingRemark(line, f"kubectl replaces the field {name} above << by the merged one: move << to the top")
+    return ReadingRemark(line, f"kubectl replaces the field {name} above << with the merged value: move << to the top")

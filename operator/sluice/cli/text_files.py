@@ -15,4 +15,4 @@ def decode_text(data: bytes) -> str:
         return data.decode(json.detect_encoding(data))
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
-        raise ValueError(f"line {line} isn't text in UTF-8: save the file in that encoding") from None
+        raise ValueError(f"line {line} isn't text in UTF-8: save the file in UTF-8") from None

@@ -29,7 +29,7 @@ from sluice.plan.tenant.admission import list_name_refusals
 
 _CHECK_SECONDS: Final = 5.0
 """Less than the webhook's own timeout (ten seconds in the chart)."""
-_UNCHECKED: Final = "its expressions weren't checked against the schema, so read the warnings of its plan"
+_UNCHECKED: Final = "the expressions weren't checked against the schema, so review the warnings in the replay's plan"
 
 
 async def admit_expressions(
@@ -57,7 +57,7 @@ async def admit_expressions(
         return found.for_existing_job()
     refusals, warnings = found
     if dryrun and refusals and not check_expressions(spec, {}).refusals:
-        return [], [*(f"a real apply is refused: {refusal}" for refusal in refusals), *warnings]
+        return [], [*(f"without --dry-run, this would be rejected: {refusal}" for refusal in refusals), *warnings]
     return refusals, warnings
 
 

@@ -34,8 +34,8 @@ _MOST_CHARACTERS: Final = 10_000_000
 """Of all versions of a subject, with their references."""
 _MOST_QUOTED: Final = 600
 _OWN_RULES: Final = (
-    ". The registry has rules of its own: make a change that they allow, or set schema.compatibility: None until this"
-    " version is registered"
+    ". The registry applies its own compatibility rules: make a change that they allow, or set schema.compatibility: "
+    "None until this version is registered"
 )
 _SUBJECT: Final = re.compile(r"(?!/|(.*/)?\.+(/|$)).{1,300}")
 """Without the parts of a path that a proxy may resolve to another subject's."""
@@ -62,7 +62,7 @@ class RegistryBusyError(RegistryError):
 
     def __init__(self, seconds: float | None) -> None:
         super().__init__(
-            "gets more requests than it allows (status 429): raise its limit, or lower the load of its other clients"
+            "is limiting the rate of requests (status 429): raise its limit, or reduce the load from its other clients"
         )
         self.seconds = seconds
 
@@ -87,7 +87,7 @@ def _make_tls(access: RegistryAccess) -> ssl.SSLContext:
     try:
         return ConnectionSettings((), True, access.ca_pem, access.cert_pem, access.key_pem).ssl_context()
     except KafkaUnreachableError as error:
-        raise RegistryDownError(f"can't be asked, because {error.message}") from None
+        raise RegistryDownError(f"can't be queried, because {error.message}") from None
 
 
 def _parse_retry_after(headers: Mapping[str, str]) -> float | None:
@@ -139,7 +139,7 @@ async def connect_by_http(access: RegistryAccess) -> AsyncIterator[Send]:
 
 def _describe_failure(error: HttpRequestError) -> str:
     if error.failure is HttpFailure.TIMEOUT:
-        return f"doesn't answer within {REQUEST_SECONDS:g} s"
+        return f"didn't respond within {REQUEST_SECONDS:g} s"
     if error.failure is HttpFailure.CERTIFICATE:
         return f"has a certificate that isn't trusted: {error}. Put its CA into ca.crt of the Secret"
     return f"can't be reached: {error}"
@@ -202,7 +202,7 @@ class RegistryClient:
         """Register what is missing of a definition and its imports. ``permit`` raises for a subject that must stay."""
         version = await self._get_version(subject, await self._locate(subject, text, permit, ()))
         if version is None:
-            raise RegistryError(f"has accepted a version of {subject}, but doesn't show it yet")
+            raise RegistryError(f"has accepted a version of {subject}, but doesn't list it yet")
         return version
 
     async def read_level(self, subject: str) -> str | None:
@@ -227,7 +227,7 @@ class RegistryClient:
                 if (found := await self._fetch(subject, number)) is None:
                     if number not in live:
                         continue  # Apicurio lists soft-deleted versions, but shows none while all of them are deleted
-                    raise RegistryError(f"lacks version {number} of {subject}, which it lists")
+                    raise RegistryError(f"lists version {number} of {subject}, but doesn't return it")
                 memory.versions[number] = await self._add_imports(subject, found)
             for referenced in memory.versions[number].subjects:
                 self._admit(referenced)
@@ -235,7 +235,7 @@ class RegistryClient:
             texts.update([text.definition], dict(text.imports).values())
             if sum(map(len, texts)) > _MOST_CHARACTERS:
                 raise RegistryRefusedError(
-                    f"has more than {_MOST_CHARACTERS:,} characters in {subject}, Sluice's limit"
+                    f"has more than {_MOST_CHARACTERS:,} characters in {subject}, which is Sluice's limit"
                 )
         return memory
 
@@ -290,7 +290,7 @@ class RegistryClient:
             await self._ask("POST", "subjects", subject, "/versions", request, may_lack=False)
             self._subjects.pop(subject, None)
             if (number := await self._look_up(subject, request)) is None:
-                raise RegistryError(f"has accepted a version of {subject}, but doesn't show it yet")
+                raise RegistryError(f"has accepted a version of {subject}, but doesn't list it yet")
         if number is not None:
             memory.numbers[text] = number
         self._located[subject, text] = number
@@ -320,7 +320,9 @@ class RegistryClient:
         name_of, references = f"version {found.version.number} of {subject}", list(dict.fromkeys(found.references))
         for name, where, number in references:  # grows
             if len(references) > MAX_IMPORTS:
-                raise RegistryRefusedError(f"has more than {MAX_IMPORTS} references in {name_of}, Sluice's limit")
+                raise RegistryRefusedError(
+                    f"has more than {MAX_IMPORTS} references in {name_of}, which is Sluice's limit"
+                )
             if (referenced := await self._fetch(where, number)) is None:
                 continue  # deleted for good: this version can't be compiled, but the others can
             # Where two files refer to one name in different versions, the nearer reference counts.
@@ -360,14 +362,14 @@ class RegistryClient:
         words = " ".join(str(error.get("message") or "no reason given").split())[:_MOST_QUOTED].rstrip(".")
         if status == 401:
             raise RegistryDownError(
-                f"refuses the credentials ({words}): correct the Secret of schemaRegistry.secretName"
+                f"refuses the credentials ({words}): correct the Secret that schemaRegistry.secretName refers to"
             )
         if status in (400, 403, 409, 413, 422):
             remedy = _OWN_RULES if status == 409 else ""
             raise RegistryRefusedError(f"refuses the request for subject {subject} (status {status}): {words}{remedy}")
         if status < 400 or status == 404:
             raise RegistryDownError(
-                f"doesn't answer as Confluent's API does (status {status}; redirects aren't followed): correct"
-                " schemaRegistry.url"
+                f"returned a response that doesn't match Confluent's API (status {status}; redirects aren't "
+                "followed): correct schemaRegistry.url"
             )
-        raise RegistryError(f"fails for subject {subject} (status {status}): {words}")
+        raise RegistryError(f"returned an error for subject {subject} (status {status}): {words}")

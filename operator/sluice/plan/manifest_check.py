@@ -194,7 +194,7 @@ class ManifestChange:
         # repository. So both are reported as unchecked, and kept out of the review.
         yield from _rate(*review_spec(body, old, replace(view, windows=(), missing_clusters={}), self._now))
         if (owner := self._owners[_find_claim(body)]) != key:
-            yield from _rate([f"{owner} has the name {name_in_kafka(body)} in Kafka too: remove one of the two"], [])
+            yield from _rate([f"{owner} also uses the name {name_in_kafka(body)} in Kafka: remove one of the two"], [])
         for missing, advice in sorted(view.missing_clusters.items()):
             why = f"{missing} isn't among the valid manifests, so its namespaces, tenants and limits are unknown"
             yield ManifestFinding(CheckLevel.UNCHECKED, f"{why}. {advice}" if advice else why, ("spec", "clusterRef"))
@@ -251,7 +251,7 @@ class ManifestChange:
                 schemas[name] = Schema.of(declared, keeps_earlier=True)
             unlisted += [name] if declared and declared.registry else []
             if topic is None:
-                why = f"no valid manifest has the Topic of {name}, so expressions weren't checked against its schema"
+                why = f"no valid manifest defines a Topic for {name}, so expressions weren't checked against its schema"
                 yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "source"))
             elif name in unlisted and (name not in schemas or (spec.target_ and spec.target_.migrations)):
                 why = f"the versions of topic {name} are in the registry, so expressions weren't checked against them"
@@ -289,13 +289,15 @@ class ManifestChange:
             verdict = check_schema_change(spec, parse(old).spec.schema_ if old else None)
             if verdict.unless_gone and verdict.describe_wait() in warnings:
                 warnings.remove(verdict.describe_wait())
-                why = f"{verdict.describe_wait()}. With such records, {verdict.unless_gone[0][1].message}"
+                why = f"{verdict.describe_wait()}. If such records exist, {verdict.unless_gone[0][1].message}"
                 yield from [] if refusals else [ManifestFinding(CheckLevel.INCOMPLETE, why, _SCHEMA)]
         yield from _rate(refusals, warnings, _SCHEMA)
         if spec.registry and not refusals:
             had = (old or {}).get("spec", {}).get("schema")
             compared = (
-                "only with the former manifest" if spec.definition and had and "definition" in had else "with nothing"
+                "only with the previous manifest"
+                if spec.definition and had and "definition" in had
+                else "with no earlier version"
             )
             why = f"the versions of subject {spec.subject_for(name_in_kafka(body))} are in the registry"
             yield ManifestFinding(CheckLevel.UNCHECKED, f"{why}, so the schema was compared {compared}", _SCHEMA)
@@ -316,9 +318,11 @@ class ManifestChange:
             when = f" after {spec['deletionWindow']}" if "deletionWindow" in spec else ""
             effect = f"deleting it deletes {what}{when}. To prevent that, first apply deletionPolicy: Retain"
         elif key.kind == "Topic":
-            effect = f"topic {name} stays in Kafka, but is no longer managed. No record moves to another topic"
+            effect = f"topic {name} stays in Kafka, but is no longer managed. Its records aren't moved to another topic"
         else:
-            effect = "a tool that prunes deletes it" + (", and its data stays" if "deletionPolicy" in spec else "")
+            effect = ("a GitOps tool with pruning enabled will delete this object") + (
+                ", but its data is kept" if "deletionPolicy" in spec else ""
+            )
         return ManifestFinding(CheckLevel.WARNING, f"removed: {effect}")
 
 
@@ -329,9 +333,15 @@ def _find_waiting_changes(spec: Body, old: Body) -> Iterator[ManifestFinding]:
         why = f"its topic has {old['partitions']} partitions, and Kafka can't remove any: keep that number"
         yield ManifestFinding(CheckLevel.ERROR, why, ("spec", "partitions"))
     if partitions > old.get("partitions", partitions) and spec.get("allowPartitions") != partitions:
-        why = f"more partitions move keys: if the topic was ever written to, set spec.allowPartitions: {partitions}"
+        why = (
+            "adding partitions moves keys to other partitions: if the topic was ever written to, set "
+            f"spec.allowPartitions: {partitions}"
+        )
         yield ManifestFinding(CheckLevel.WARNING, why, ("spec", "partitions"))
     for name in ("retention.ms", "retention.bytes", "cleanup.policy"):
         if spec.get("config", {}).get(name) != old.get("config", {}).get(name):
-            why = f"{name} changes: if that keeps fewer records, it needs a consent in spec.allowShorterRetention"
+            why = (
+                f"{name} changes: if the topic then keeps fewer records, confirm the change in "
+                "spec.allowShorterRetention"
+            )
             yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "config", name))

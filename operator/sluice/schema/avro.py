@@ -97,7 +97,7 @@ class AvroSchema:
         try:
             findings = AvroResolution(self._type, writer._type).findings
         except ValueError as error:
-            return [SchemaDifference(ChangeVerdict.UNKNOWN, self._type.where or "its top", str(error))]
+            return [SchemaDifference(ChangeVerdict.UNKNOWN, self._type.where or "the top level", str(error))]
         differences = []
         for number, finding in enumerate(sorted(findings, key=lambda found: list(ChangeVerdict).index(found.verdict))):
             is_shown = finding.verdict is ChangeVerdict.BREAKING and number < _MOST_EXAMPLES

@@ -84,7 +84,7 @@ class AvroEncoder:
             else:
                 encoded.append(self.encode(field.type, field.default, field.where, True, depth))
         if found < len(value) and not is_default:
-            raise make_no_match(where or of.where, f"it has a field that {of.name} lacks")
+            raise make_no_match(where or of.where, f"it has a field that {of.name} doesn't define")
         return b"".join(encoded)
 
     def _encode_union(self, of: AvroType, value: Any, where: str, is_default: bool, depth: int) -> bytes:
@@ -112,7 +112,8 @@ class AvroEncoder:
         names = [branch.name for loss, branch, _ in fitting if loss == least and branch.is_named]
         if len(names) > 1 and not is_default:  # decoded values don't say which branch they were
             raise MisfitError(
-                f"at {where or 'its top'} it fits both {names[0]} and {names[1]}; choose as in {{'{names[0]}': …}}"
+                f"at {where or 'the top level'} it fits both {names[0]} and {names[1]}; choose as in "
+                f"{{'{names[0]}': …}}"
             )
         return encoded
 
@@ -134,7 +135,7 @@ def _rate_loss(branch: AvroType, value: Any) -> int:
 
 def make_no_match(where: str, reason: str) -> _NoMatchError:
     """The error of a value that isn't of a type, after which a union tries its other branches."""
-    return _NoMatchError(f"it doesn't match the schema at {where or 'its top'}: {reason}")
+    return _NoMatchError(f"it doesn't match the schema at {where or 'the top level'}: {reason}")
 
 
 def _with_length(data: bytes) -> bytes:
@@ -186,7 +187,9 @@ def _strip_decimal(of: AvroType, value: Any, where: str) -> bytes:
     if isinstance(value, float) and abs(value) < float("inf"):
         unscaled = Fraction(digits := f"{value:.{SURE_DIGITS}g}") * 10**of.scale
         if abs(unscaled) >= 10**SURE_DIGITS and float(digits) != value:
-            raise make_no_match(where, f"a double has only {SURE_DIGITS} sure digits; give the decimal as a string")
+            raise make_no_match(
+                where, f"a double is accurate to only {SURE_DIGITS} digits; give the decimal as a string"
+            )
     elif type(value) is int or (isinstance(value, str) and _DECIMAL.fullmatch(value)):
         unscaled = Fraction(value) * 10**of.scale
     else:

@@ -39,7 +39,7 @@ _OF_A_STEP: Final = {
     7: "a number is cut off",
     8: "a number is too large",
     9: "a length is negative",
-    10: "a block isn't as long as it says",
+    10: "a block doesn't have its declared length",
 }
 _CODES: Final = 16
 _HEAD: Final = 4
@@ -110,7 +110,7 @@ class AvroPlan:
         """The reason for a negative result of ``avro.c``."""
         offset, code = divmod(-misfit, _CODES)
         where, reason = self._messages[offset]
-        at_step = f"it doesn't match the schema at {where or 'its top'}: {_OF_A_STEP.get(code, reason)}"
+        at_step = f"it doesn't match the schema at {where or 'the top level'}: {_OF_A_STEP.get(code, reason)}"
         return _OF_THE_WHOLE.get(code, at_step)
 
 

@@ -154,8 +154,13 @@ class AvroResolution:
             if default:
                 self._report(ChangeVerdict.NOTE, step.where, f"{listed} will be read as {reader.default}", path)
             else:
-                default = self._fail(step.where, f"the reader's enum lacks {listed}, and a default", path, gone[0])
-                default.reason = "the current enum lacks the symbol, and a default"
+                default = self._fail(
+                    step.where,
+                    f"the enum in the consumer's schema doesn't include {listed}, and has no default",
+                    path,
+                    gone[0],
+                )
+                default.reason = "the current enum doesn't include the symbol, and has no default"
         step.children = [found for symbol in symbols if (found := known.get(symbol, default))]
 
     def _fill_record(self, step: AvroStep, reader: AvroType | None, path: ValuePath, is_cut: bool) -> None:
@@ -190,13 +195,15 @@ class AvroResolution:
 
     def _add_field(self, field: AvroField, path: ValuePath, former: str | None) -> AvroStep:
         """The step for a field that the writer lacks. ``former``: the dropped field that it may be, renamed."""
-        advice = f'; if it is {former} renamed, give it "aliases": ["{former}"]' if former else ""
+        advice = f'; if it is the new name of {former}, give it "aliases": ["{former}"]' if former else ""
         if field.default is NO_DEFAULT:
-            return self._fail(field.where, f"the writer lacks this field, and it has no default{advice}", path)
+            return self._fail(field.where, f"the records don't have this field, and it has no default{advice}", path)
         try:
             encoded = self._encoder.encode(field.type, field.default, field.where, is_default=True)
         except MisfitError as error:
-            return self._fail(field.where, f"the writer lacks this field, and its default is invalid ({error})", path)
+            return self._fail(
+                field.where, f"the records don't have this field, and its default is invalid ({error})", path
+            )
         self._count(len(encoded) // 8)
         if former:
             reason = f"it gets its default, and the values of {former} are dropped{advice}"
@@ -228,8 +235,8 @@ class AvroResolution:
         writer = path.type
         old, new = NANOS_IN[writer.label], NANOS_IN[reader.label]
         if old < new:
-            reason = f"it is more exact than {reader.label}"
-            self._report(ChangeVerdict.BREAKING, where, f"{writer.label} is more exact than {reader.label}", path)
+            reason = f"it is more precise than {reader.label}"
+            self._report(ChangeVerdict.BREAKING, where, f"{writer.label} is more precise than {reader.label}", path)
         else:
             reason = f"it is beyond the range of {reader.label}"
             self.converted.append(f"{where or 'the value'} is converted from {writer.label} to {reader.label}")
@@ -247,7 +254,13 @@ class AvroResolution:
             return self._fail(where, f"{change}, which changes the meaning of its values", path)
         if (excess := _find_excess(reader, writer)) is not None:
             limit = f"{reader.precision} digits" if reader.precision else reader.logical or "UTF-8"
-            self._report(ChangeVerdict.BREAKING, where, f"the reader takes only {limit}, the writer more", path, excess)
+            self._report(
+                ChangeVerdict.BREAKING,
+                where,
+                f"the consumer's schema accepts only {limit}, but the records can contain other values",
+                path,
+                excess,
+            )
         elif reader.label and writer.label and reader.label != writer.label:
             self._report(ChangeVerdict.UNKNOWN, where, f"{change}, and Sluice can't tell if they mean the same", path)
         elif (writer.kind, reader.kind) in _ROUNDING:
@@ -262,7 +275,7 @@ class AvroResolution:
 
     def _report(self, verdict: ChangeVerdict, where: str, reason: str, path: ValuePath, value: Any = ANY_VALUE) -> None:
         self._count(len(reason) // 32)
-        self.findings.append(AvroFinding(verdict, where or "its top", reason, path, value))
+        self.findings.append(AvroFinding(verdict, where or "the top level", reason, path, value))
 
     def _count(self, steps: int) -> None:
         self._steps += steps

@@ -20,7 +20,7 @@ MAGIC: Final = 0
 GUID_MAGIC: Final = 1
 PREFIX: Final = 5
 """Bytes of a frame with an id: a zero and the id."""
-NO_FRAME: Final = "it doesn't begin with a zero byte and a schema's id (framing: Confluent)"
+NO_FRAME: Final = "it doesn't begin with a zero byte and a schema id (framing: Confluent)"
 
 _GUID_PREFIX: Final = 17
 _MOST_INDEXES: Final = 100
@@ -68,7 +68,7 @@ def read_frame(data: bytes, *, indexed: bool = False, at: int = 0, end: int | No
         return Frame(name), at
     count, at = _read_number(data, at, end)
     if count > _MOST_INDEXES:
-        raise MisfitError("the indexes of a Protobuf message don't follow its schema's id")
+        raise MisfitError("the indexes of a Protobuf message are missing after the schema id")
     indexes = []
     for _ in range(count):
         index, at = _read_number(data, at, end)
@@ -83,7 +83,7 @@ def _read_number(data: bytes, at: int, end: int) -> tuple[int, int]:
         number |= (byte & 0x7F) << shift
         if not byte & 0x80 and not number & 1:
             return number >> 1, at + shift // 7 + 1
-    raise MisfitError("the indexes of a Protobuf message don't follow its schema's id")
+    raise MisfitError("the indexes of a Protobuf message are missing after the schema id")
 
 
 def _encode_number(number: int) -> bytes:

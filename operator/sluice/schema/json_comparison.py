@@ -50,10 +50,10 @@ _TOP: Final = "value"
 _MOST_DIFFERENCES: Final = 10
 _LONGEST_QUOTE: Final = 200
 _NEW_PROPERTY: Final = (
-    "the property is optional, and the writer's schema allows it without declaring it; only a value that has it with"
-    " other content would be rejected"
+    "the property is optional, and the producer's schema allows it without declaring it; a record is rejected only "
+    "if it already has this property with content that doesn't match"
 )
-_NO_PROOF: Final = "no value was found that the reader's schema rejects here, but there may be one"
+_NO_PROOF: Final = "Sluice found no value that the consumer's schema rejects, but can't rule one out"
 
 
 def compare_json_schemas(reader: JsonSchema, writer: JsonSchema) -> list[SchemaDifference]:
@@ -118,4 +118,4 @@ def _describe_break(reader: JsonSchema, value: Any) -> Iterator[SchemaDifference
         path = [*error.instance_path, *([error.kind.as_dict()["property"]] if error.kind.name == "required" else [])]
         field = _TOP + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
         message = error.message if len(error.message) <= _LONGEST_QUOTE else "…" + error.message[-_LONGEST_QUOTE:]
-        yield SchemaDifference(ChangeVerdict.BREAKING, field, f"the reader's schema rejects it: {message}", example)
+        yield SchemaDifference(ChangeVerdict.BREAKING, field, f"the consumer's schema rejects it: {message}", example)

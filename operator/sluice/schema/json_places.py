@@ -46,7 +46,7 @@ class JsonPlace:
     def unit(self) -> str | None:
         """The unit of a number here, by its ``title``. Raises MisfitError if the alternatives disagree."""
         if len(self.units) > 1:
-            raise MisfitError("the alternatives of its JSON Schema give a time different units")
+            raise MisfitError("the alternatives in its JSON Schema specify different units for the same time field")
         return next(iter(self.units), None)
 
     @cached_property
@@ -153,9 +153,11 @@ def describe_changes(reader: JsonPlace, writer: JsonPlace) -> MigrationChanges:
             if differ_only_in_size(unit, other) and NANOS_IN[unit] > NANOS_IN[other]:
                 converted.append(f"{where} is converted from {unit} to {other}")
             elif unit != other:
-                differences.append(SchemaDifference(ChangeVerdict.BREAKING, where, f"{other} can't hold each {unit}"))
+                differences.append(
+                    SchemaDifference(ChangeVerdict.BREAKING, where, f"{other} can't represent every value of {unit}")
+                )
         undeclared = (name for name in old.properties if new.properties and name not in new.properties)
-        dropped += (f"{where}.{name} (it stays in the value, undeclared)" for name in undeclared)
+        dropped += (f"{where}.{name} (kept in the value as an undeclared field)" for name in undeclared)
         defaulted += (f"{where}.{name}" for name in sorted(new.required - old.required) if new.enter(name).has_default)
         inner = [(new.enter(name), old.enter(name), f"{where}.{name}") for name in old.properties | new.properties]
         inner.append((new.others, old.others, f"{where}[]"))

@@ -54,7 +54,7 @@ _PATTERN_FAULTS: Final = (
     (r"\(\?<?[=!]|\\[1-9]|\\k<", "look-around and back-references aren't supported, since patterns run in linear time"),
     (
         r"\[[^\]]*(\\[wdsWDS]-[^\]]|[^\[\\]-\\[wdsWDS])",
-        r"a hyphen beside a class such as \w is no range; write it as \-",
+        r"a hyphen next to a class such as \w is not a range; write it as \-",
     ),
     (r"\{\d*,?\d{3,}\}", "it is too large when its repetitions are written out; limit the length with maxLength"),
 )
@@ -154,7 +154,7 @@ class JsonSchema:
             return (f"it can't be validated: {error}",) * 2
         where = _pointer(first.instance_path)
         return (
-            f"it doesn't match the schema at {_pointer(first.schema_path) or 'its top'}",
+            f"it doesn't match the schema at {_pointer(first.schema_path) or 'the top level'}",
             f"at {where}: {first.message}" if where else first.message,
         )
 

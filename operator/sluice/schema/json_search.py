@@ -63,7 +63,7 @@ _STRINGS: Final = (
 """Strings to try: a few short ones, examples of common formats and encodings, and one that has no format."""
 _LONGEST_EXAMPLE: Final = 1_100_000
 _MOST_NUMBERS: Final = 100
-"""How many steps from its start `_find_number` tries. It tries one more for each value that an ``enum`` excludes."""
+"""The number of steps that `_find_number` tries from its start. Each value that an ``enum`` excludes adds a step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -308,7 +308,9 @@ class ValueSearch:
             return None
         for content in _select(facts, "opaque", False):
             if isinstance(content.arg, str) and not content.of_writer:
-                self.unchecked[content.field] = f"the reader decodes it by {content.arg}, unlike the writer"
+                self.unchecked[content.field] = (
+                    f"the consumer's schema decodes it as {content.arg}, but the producer's schema doesn't"
+                )
                 return FoundValue(doubt=content.field)
         return result
 

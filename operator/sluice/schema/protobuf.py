@@ -43,7 +43,7 @@ class ProtobufSchema:
             for file in files:
                 self._pool.Add(file)
         except (TypeError, DecodeError) as error:
-            raise ValueError(f"Protobuf's library refuses it: {error}") from None
+            raise ValueError(f"the Protobuf library rejects it: {error}") from None
         self._names = dict(_list_messages(files[-1].message_type, files[-1].package, ()))
         wanted = text.message.removeprefix(".") if text.message else self._names.get((0,))
         if wanted is None:

@@ -62,17 +62,22 @@ class MessageComparison:
         change = f"values are read as {reader.full_name}, and written as {writer.full_name}"
         if likeness is TypeLikeness.UNRELATED or (likeness is TypeLikeness.REPLACED and not are_named):
             remedy = "set spec.schema.message to the message of the values"
-            self._break(writer, (), f"{change}, which is another message; {remedy}", {}, lambda _: True)
+            self._break(writer, (), f"{change}, which is a different message; {remedy}", {}, lambda _: True)
         elif likeness in (TypeLikeness.SIMILAR, TypeLikeness.REPLACED):
-            self._add(ChangeVerdict.UNKNOWN, writer.name, f"{change}, which may have another meaning")
+            self._add(ChangeVerdict.UNKNOWN, writer.name, f"{change}, which may have a different meaning")
         elif reader.full_name != writer.full_name:
-            self._add(ChangeVerdict.NOTE, writer.name, f"the reader calls the message {reader.full_name}")
+            self._add(
+                ChangeVerdict.NOTE, writer.name, f"the consumer's schema renames the message to {reader.full_name}"
+            )
         self.compare_other(reader, writer)
 
     def compare_other(self, reader: Any, writer: Any) -> None:
         """Compare a message, and all that it contains, with the reader's. ``reader`` is None if that lacks it."""
         if reader is None:
-            reason = "the reader's definition lacks this message; if no value is one, set spec.schema.message"
+            reason = (
+                "the consumer's schema doesn't define this message; if no record uses it as its value, set "
+                "spec.schema.message"
+            )
             return self._break(writer, (), reason, {}, lambda _: True)
         self._todo.append((reader, writer, ()))
         while self._todo and self._pairs <= _MOST_PAIRS:
@@ -136,7 +141,7 @@ class MessageComparison:
         for read in reader.fields:
             written = writer.fields_by_number.get(read.number)
             if read.is_required and not (written and written.is_required):
-                reason = "the reader requires the field, and the writer can leave it out"
+                reason = "the consumer's schema requires the field, but the records may not have it"
                 self._break(writer, path, reason, {}, lambda _: False, read.name)  # the parser finds such values
         for oneof in reader.oneofs:
             fields = [writer.fields_by_number[f.number] for f in oneof.fields if f.number in writer.fields_by_number]
@@ -144,7 +149,8 @@ class MessageComparison:
                 f for f in fields[1:] if not f.containing_oneof or f.containing_oneof != fields[0].containing_oneof
             ]:
                 reason = (
-                    f"the writer can set {fields[0].name} and {apart[0].name}, and the reader's oneof keeps only one"
+                    f"a record can have both {fields[0].name} and {apart[0].name}, but the consumer's oneof keeps "
+                    "only one"
                 )
                 example = {field.name: _make_sample(field) for field in (fields[0], apart[0])}
                 self._break(writer, path, reason, example, _count_set(fields, more_than=1), oneof.name)
@@ -166,18 +172,24 @@ class MessageComparison:
 
         if namesake and namesake.number != written.number:
             return refuse(
-                f"the writer's number is {written.number} and the reader's {namesake.number}, so the value is lost"
+                f"the field number is {written.number} in the records and {namesake.number} in the consumer's schema, "
+                "so the value is lost"
             )
         if read is None and written.is_required:
-            return refuse("the reader lacks this required field, which registries refuse", lambda _: False)
+            return refuse(
+                "this required field is missing from the consumer's schema, and registries reject that", lambda _: False
+            )
         if read is None:
             siblings = written.containing_oneof.fields if written.containing_oneof else ()
             if any(getattr(reader.fields_by_number.get(f.number), "containing_oneof", None) for f in siblings):
                 return refuse(
-                    f"the reader lacks this case of the oneof {written.containing_oneof.name}, and sees it as unset"
+                    f"the consumer's schema doesn't have this case of the oneof {written.containing_oneof.name}, so "
+                    "the oneof is read as unset"
                 )
             return self._add(
-                ChangeVerdict.NOTE, place, f"the reader ignores the field; keep its number {written.number} reserved"
+                ChangeVerdict.NOTE,
+                place,
+                f"the consumer's schema ignores the field; keep its number {written.number} reserved",
             )
         old, new = _name_type(written), _name_type(read)
         same_encoding = _INTEGERS.get(old, (old,))[0] == _INTEGERS.get(new, (new,))[0] or {old, new} == {
@@ -186,20 +198,24 @@ class MessageComparison:
         }
         inner = [field.message_type or field.enum_type for field in (written, read)]
         names = [named.full_name if named else kind for named, kind in zip(inner, (old, new), strict=True)]
-        change = f"the writer's type is {names[0]} and the reader's {names[1]}"
+        change = f"the type is {names[0]} in the records, but the consumer's schema has {names[1]}"
         if not same_encoding or (names[0] != names[1] and {TIMESTAMP, DURATION} & set(names)):
-            return refuse(f"{change}, which reads it as something else")
+            return refuse(f"{change}, so the value would be misread")
         if (written.is_repeated and not read.is_repeated) or (is_map(read) and not is_map(written)):
-            return refuse("the reader can't hold all values of the writer's field")
+            return refuse("the field in the consumer's schema can't hold all the values that a record can have")
         if read.is_repeated and not written.is_repeated and old not in ("string", "bytes", "message", "group"):
             return refuse("a number and a list of numbers have different encodings", lambda _: True)
         if read.name != written.name:
-            self._add(ChangeVerdict.NOTE, place, f"the reader calls the field {read.name}, and so must expressions")
+            self._add(
+                ChangeVerdict.NOTE,
+                place,
+                f"the consumer's schema renames the field to {read.name}, so expressions must use that name",
+            )
         likeness = judge_likeness(inner[1], inner[0]) if all(inner) and not is_map(written) else TypeLikeness.SAME
         if likeness is TypeLikeness.RENAMED:
-            self._add(ChangeVerdict.NOTE, place, f"the reader calls the field's type {names[1]}")
+            self._add(ChangeVerdict.NOTE, place, f"the consumer's schema renames the field's type to {names[1]}")
         elif likeness is not TypeLikeness.SAME:
-            self._add(ChangeVerdict.UNKNOWN, place, f"{change}, which may have another meaning")
+            self._add(ChangeVerdict.UNKNOWN, place, f"{change}, which may have a different meaning")
         if written.enum_type and read.enum_type:
             self._add_pair(read.enum_type, written.enum_type)
             if self._converts_enum(read, written, place):
@@ -217,14 +233,14 @@ class MessageComparison:
         for value in written.enum_type.values if written.enum_type and read.enum_type else ():
             same = find_enum_value(read.enum_type, value)
             if same is not None and same.number != value.number:
-                reason = f"{value.name} is {value.number} for the writer and {same.number} for the reader"
+                reason = f"{value.name} is {value.number} in the records, but {same.number} in the consumer's schema"
                 refuse_values(reason, value.number.__ne__, value.name)
             elif same is None or same.name != value.name:
                 other = same or read.enum_type.values_by_number.get(value.number)
                 self._add(
                     ChangeVerdict.NOTE,
                     place,
-                    f"the reader takes {value.name} for {other.name if other else 'a bare number'}",
+                    f"the consumer's schema reads {value.name} as {other.name if other else 'a bare number'}",
                 )
         if not read.is_repeated and not written.is_required and _find_default(read) != _find_default(written):
             self._break(

@@ -44,10 +44,10 @@ class MessageConversion(MessageComparison):
         if not missing and all(old == new for old, new in numbers.items()):
             return False
         self._renumbered.setdefault((read.containing_type, written.containing_type), []).append((read, written))
-        self._converted.append(f"{place} keeps the name of its enum's value, not its number")
+        self._converted.append(f"{place} is converted by the name of the enum value, so its number can change")
         if missing:
             listed = ", ".join(missing[:5]) + (", …" if missing[5:] else "")
-            self._add(ChangeVerdict.BREAKING, place, f"the reader's enum lacks {listed}")
+            self._add(ChangeVerdict.BREAKING, place, f"the target's enum doesn't include {listed}")
         return True
 
     def _list_messages(self) -> list[tuple[Any, Any]]:
@@ -73,12 +73,12 @@ class MessageConversion(MessageComparison):
         for reader, writer in self._list_messages():
             read, written = ({field.number: field.name for field in list_members(of)} for of in (reader, writer))
             gone = (name for number, name in written.items() if number not in read)
-            dropped += [f"{writer.name}.{name} (its bytes stay, as an unknown field)" for name in gone]
+            dropped += [f"{writer.name}.{name} (its bytes are kept as an unknown field)" for name in gone]
             defaulted += [f"{reader.name}.{name}" for number, name in read.items() if number not in written]
         differences = [
             difference
             for difference in self.differences
-            if not difference.reason.startswith("the reader ignores the field")
+            if not difference.reason.startswith("the consumer's schema ignores the field")
         ]
         return MigrationChanges(differences, dropped, defaulted, self._converted)
 

@@ -67,7 +67,7 @@ def compile_files(definition: str, imports: tuple[tuple[str, str], ...]) -> byte
         if code == 0:
             return Path(folder, "out").read_bytes()
     if code < 0:
-        return f"protoc gave up: it may use {LIMITS} for a schema"
+        return f"protoc exceeded its limit of {LIMITS} for a schema"
     if re.search("^out: ", errors, re.MULTILINE):
         raise OSError(f"protoc can't run: {errors.splitlines()[-1]}")
     return _explain_errors(re.sub(r"(?m)^\d+\.text", lambda stored: names.get(stored[0], ""), errors))

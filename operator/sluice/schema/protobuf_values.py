@@ -145,7 +145,10 @@ def fill_message(message: Any, view: Any) -> None:
     elif not isinstance(view, dict):
         raise MisfitError(f"a {name} can't be made of a value of the type {type(view).__name__}")
     elif UNKNOWN_FIELDS in view:
-        raise MisfitError(f"its {name} would lose fields that the source's schema lacks; name each field that you keep")
+        raise MisfitError(
+            f"its {name} would lose fields that the source's schema doesn't define; list each field that you want "
+            "to keep"
+        )
     else:
         for key, value in view.items():
             if (field := fields.get(key) if isinstance(key, str) else None) is None:
@@ -198,8 +201,8 @@ def find_enum_number(field: Any, value: EnumValue) -> int:
         return value.number  # it has no meaning on either side
     if (name := find_name(value, field.enum_type.name, known)) is None:
         raise MisfitError(
-            f"{field.full_name} gets a value whose name {field.enum_type.full_name} lacks; in an expression, give it"
-            " another name, or keep its number with int()"
+            f"{field.full_name} would get a value whose name isn't in {field.enum_type.full_name}; in an expression, "
+            "map it to another name, or keep its number with int()"
         )
     return int(known[name].number)
 

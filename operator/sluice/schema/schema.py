@@ -243,7 +243,7 @@ def check_schema(schema: Schema) -> None:
         parsed = None  # `compile_schema` says where
     wrapped = isinstance(parsed, dict) and isinstance(parsed.get("schema"), str)
     if wrapped and parsed.keys().isdisjoint({"type", "$schema", "$ref", "properties"}):
-        raise ValueError('it is the answer of a schema registry; use only the text in its field "schema"')
+        raise ValueError('it is the response of a schema registry; use only the text in its field "schema"')
     compile_schema(schema.text)
 
 

@@ -81,5 +81,5 @@ def count_in(unit: str, value: Any) -> int | None:
         raise ValueError(f"{'a timestamp' if from_1970 else 'a duration'} isn't a value of {unit}")
     count, rest = divmod(nanos, NANOS_IN[unit])
     if rest:
-        raise ValueError(f"it is more exact than {unit}")
+        raise ValueError(f"it is more precise than {unit}")
     return count

@@ -60,7 +60,7 @@ class VersionFinder:
         try:
             return compile_schema(replace(version.text, framed=self.framed))
         except ValueError as error:
-            raise MisfitError(f"the version of the schema that wrote it is invalid: {error}") from None
+            raise MisfitError(f"the schema version that it was written with is invalid: {error}") from None
 
     def find_writer(self, frame: Frame | None) -> CompiledSchema:
         """The compiled schema of the payload that follows a frame. Raises MisfitError."""
@@ -80,9 +80,9 @@ class VersionFinder:
         added = f" (written with {frame})" if frame is not None and str(frame) not in violation[0] else ""
         other = "Apicurio's headers" if APICURIO_HEADER.encode() in headers else name_other_framing(value)
         if not self.framed and len(value) >= PREFIX and value[0] == MAGIC and other is None:
-            added += "; it seems to begin with a schema's id: set framing: Confluent in the Topic's schema"
+            added += "; it seems to begin with a schema id: set framing: Confluent in the Topic's schema"
         elif not self.reads_headers and VALUE_HEADER.encode() in headers:
-            added += f"; a header names its schema: {LIST_VERSIONS}, with framing: Confluent"
+            added += f"; its schema id is in a header: {LIST_VERSIONS}, with framing: Confluent"
         elif other is not None:
             added += f"; it seems to have {other}, which Sluice doesn't read"
         return violation[0] + added, violation[1] + added

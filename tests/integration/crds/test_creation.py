@@ -185,7 +185,7 @@ REFUSED: list[tuple[str, str, Any, str]] = [
     ("ReplayJob", "select", {"headers": [{"name": "h", "absent": True, "regex": "b"}]}, "at most one of exact"),
     ("ReplayJob", "headers", {"drop": []}, "headers is empty"),
     ("ReplayJob", "headers", {"drop": ["a"], "rename": {"a": "b"}}, "both dropped and renamed"),
-    ("ReplayJob", "headers", {"rename": {"a": "sluice-replay-count"}}, "replays set such headers themselves"),
+    ("ReplayJob", "headers", {"rename": {"a": "sluice-replay-count"}}, "reserved for the headers that replays add"),
     ("ConsumerGroup", "startPosition", {"from": "Time"}, "time is required with from: Time"),
     ("ConsumerGroup", "topics", ["orders", "orders"], "Duplicate value"),
     ("ConsumerGroup", "topics", [], "should have at least 1 items"),

@@ -133,7 +133,7 @@ def test_a_number_that_the_enum_lacks_has_no_name():
 
 
 def test_an_enum_has_no_order_against_a_name_that_it_lacks():
-    with pytest.raises(NotEvaluatedError, match=r"^the enum Order\.Status is ordered against a name that it doesn't"):
+    with pytest.raises(NotEvaluatedError, match=r"^the enum Order\.Status is compared with a name that isn't"):
         select("Protobuf", "value.status < 'secret'")
 
 

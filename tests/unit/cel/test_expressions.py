@@ -105,8 +105,8 @@ def test_has_guards_against_null_and_changes_nothing_else(text, result):
         ("value.at.getHours(value.s)", "getHours got a value that is invalid or out of range"),
         ("'a'.matches(value.s + '(')", "matches got a value that is invalid or out of range"),
         ("9223372036854775807 + 1", "+ has no result: an overflow, a division by zero or an invalid key"),
-        ("[value.?s]", "its result holds a value of the type optional_type, which no record can"),
-        ("1" + " + 1" * 1500, "it or the value is nested too deeply"),
+        ("[value.?s]", "its result contains a value of the type optional_type, which can't be stored in a record"),
+        ("1" + " + 1" * 1500, "the expression or the value is nested too deeply"),
     ],
     ids=lambda text: text[:30],
 )

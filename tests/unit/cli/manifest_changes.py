@@ -54,7 +54,7 @@ CHANGES = [
     ("Topic", TOPIC, TOPIC | {"topicName": "another"}, "topicName can't be changed"),
     ("Topic", with_versions(V1), with_versions(V1, V2), None),
     ("Topic", with_versions(V1), with_versions(V1, NEEDS_NOTE), "isn't backward compatible"),
-    ("Topic", with_versions(V1), with_versions(V2), "has another definition now"),
+    ("Topic", with_versions(V1), with_versions(V2), "now has a different definition"),
     ("Topic", with_versions(make_money(2)), with_versions(make_money(2), make_money(3)), "at Order.amount"),
     ("Topic", None, with_versions("{"), "spec.schema"),
     ("Topic", with_pattern("^(ab)+$"), with_pattern("^(ab)*$"), "can't tell"),

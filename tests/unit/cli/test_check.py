@@ -145,18 +145,18 @@ def test_a_moved_file_is_compared_however_it_was_saved(content, line):
 @pytest.mark.parametrize(
     ("content", "words"),
     [
-        ("", "found no object of Sluice"),
-        ("apiVersion: v1\nkind: ConfigMap\n", "found no object of Sluice"),
+        ("", "found no Sluice objects"),
+        ("apiVersion: v1\nkind: ConfigMap\n", "found no Sluice objects"),
         (ORDERS.replace("orders", "{{ .Values.name }}"), "it is a template"),
         (ORDERS.replace("orders", '"{{ .Values.name }}"'), "it is a template"),
         (ORDERS.replace("v1alpha1", "v1"), "set apiVersion: sluice.dev/v1alpha1"),
         (ORDERS.replace("orders", ""), "set metadata.name"),
-        (ORDERS.replace("Topic", "topic"), "as kind one of"),
+        (ORDERS.replace("Topic", "topic"), "set kind to one of"),
         (ORDERS.replace("orders", "My_Orders"), "such as my-orders"),
         (ORDERS.replace("{name: demo}", "{name: n}"), "put it in quotes"),
         (ORDERS.replace("  name: orders", "  name: orders\n  lables: {}"), "did you mean labels?"),
         (ORDERS.replace("  name: orders", "  name: orders\n  labels: {chart: c-1.0+b}"), "metadata.labels.chart"),
-        (ORDERS + "  partitions: 7\n", "new/a.yaml:8: error: the field partitions is there a second time"),
+        (ORDERS + "  partitions: 7\n", "new/a.yaml:8: error: the field partitions appears twice"),
         (ORDERS.replace("orders", "1e3"), "metadata.name"),
         (f"{ORDERS}...\n{FEWER}", "new/a.yaml:9: error: kubectl ignores the text from here"),
         (f"--- {json.dumps(yaml.safe_load(ORDERS))}", "in line 1, kubectl allows only a comment after ---"),
@@ -167,7 +167,7 @@ def test_a_moved_file_is_compared_however_it_was_saved(content, line):
         (json.dumps([yaml.safe_load(ORDERS)]), "kubectl can't apply an array"),
         (ORDERS.encode("utf-16-le"), "save the file in UTF-8"),
         (f"{ORDERS}---\n{ORDERS}", "it is also in new/a.yaml:1"),
-        (f"{ORDERS}---\n{ORDERS.replace('orders', 'again')}  topicName: orders", "has the name orders in Kafka too"),
+        (f"{ORDERS}---\n{ORDERS.replace('orders', 'again')}  topicName: orders", "also uses the name orders in Kafka"),
         (f"{ORDERS.replace('orders', 'a.b')}---\n{ORDERS}  topicName: a_b", "collides with a.b"),
     ],
 )
@@ -197,7 +197,7 @@ def test_what_kubectl_reads_as_the_same_topic_is_no_change(content, words):
 def test_a_former_manifest_with_a_field_twice_counts_with_its_last_value():
     write("old/a.yaml", ORDERS.replace("6", "1") + "  partitions: 6\n")
     code, said = run("-", "--against", "old", given=FEWER)
-    assert (code, "partitions can't be lowered" in said, "second time" in said) == (1, True, False), said
+    assert (code, "partitions can't be lowered" in said, "appears twice" in said) == (1, True, False), said
 
 
 @pytest.mark.parametrize(("files", "words"), [(1, "warning: 0"), (2, "--server-side"), (8, "usually stores at most")])
@@ -216,7 +216,7 @@ def test_dates_without_quotes_are_text_as_for_kubectl():
 
 def test_paths_that_cannot_be_read_end_with_the_remedy():
     write("new/a.yaml", ORDERS)
-    assert run("nwe") == (2, "'nwe' is no file or folder\n")
+    assert run("nwe") == (2, "'nwe' isn't a file or directory\n")
     assert run("-", "--against", "-")[0] == run("new", "--against", "")[0] == 2
     code, said = run("new", "--against", "origin/main")
     assert (code, "git worktree add" in said) == (2, True)
@@ -234,7 +234,7 @@ def test_a_patch_and_a_former_template_leave_the_check_incomplete():
     write("new/prod/kustomization.yaml", "patches: [{target: {kind: Topic}, patch: '[{op: remove, path: /spec}]'}]")
     Path("new/prod/more.yaml").unlink()
     code, said = run("new")
-    assert (code, "kustomization.yaml changes objects of Sluice" in said) == (3, True)
+    assert (code, "kustomization.yaml patches Sluice objects" in said) == (3, True)
 
 
 @pytest.mark.parametrize(
@@ -277,11 +277,11 @@ def test_what_only_a_cluster_knows_is_said():
     code, said = check_change(old, new)
     assert code == 0
     assert "MessagingCluster default/demo isn't among the valid manifests" in said
-    assert "subject it-value are in the registry, so the schema was compared only with the former manifest" in said
+    assert "subject it-value are in the registry, so the schema was compared only with the previous manifest" in said
     assert "needs spec.schemaRegistry" in check_change([DEMO, old], [DEMO, new])[1]
     assert check_change(old, changed(new, "spec.schema.definition", NEEDS_NOTE))[0] == 1
     follows = make_manifest("Topic", "it", TOPIC | {"schema": registered | {"registry": "Follow"}})
-    assert "compared with nothing" in check_change(old, follows)[1]
+    assert "compared with no earlier version" in check_change(old, follows)[1]
 
 
 def test_a_change_that_depends_on_retained_records_is_incomplete():
@@ -319,7 +319,7 @@ def test_a_removed_or_renamed_topic_says_what_happens_in_kafka(before, after, wo
 def test_a_renamed_topic_is_held_to_its_former_schema():
     new = make_manifest("Topic", "renamed", with_versions(V2) | {"topicName": "orders"})
     code, said = check_change(make_manifest("Topic", "orders", with_versions(V1)), new)
-    assert (code, "has another definition now" in said) == (1, True)
+    assert (code, "now has a different definition" in said) == (1, True)
 
 
 def test_a_cluster_is_held_to_its_topics_and_its_volumes():

@@ -39,7 +39,9 @@ def test_a_new_replay_fails_and_an_existing_one_gets_a_warning(check):
     assert "Did you mean: value.id == '17'" in said
 
 
-@pytest.mark.parametrize(("schema", "why"), [(None, "no valid manifest has the Topic"), (FOLLOWED, "in the registry")])
+@pytest.mark.parametrize(
+    ("schema", "why"), [(None, "no valid manifest defines a Topic"), (FOLLOWED, "in the registry")]
+)
 def test_it_says_if_it_doesnt_have_the_schema(check, schema, why):
     code, said = check(schema, WRONG)
     assert code == 0

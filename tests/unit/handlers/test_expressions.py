@@ -56,7 +56,10 @@ async def test_a_new_replay_is_refused_and_a_change_of_an_existing_one_gets_a_wa
 
 
 async def test_a_dry_run_is_refused_only_for_what_no_change_of_the_topic_would_mend(world):
-    assert await admit(world, select=WRONG, dryrun=True) == ([], [f"a real apply is refused: {REFUSAL}"])
+    assert await admit(world, select=WRONG, dryrun=True) == (
+        [],
+        [f"without --dry-run, this would be rejected: {REFUSAL}"],
+    )
     (refusal,), _ = await admit(world, select={"value": {"cel": "key == 17"}}, dryrun=True)
     assert "key == '17'" in refusal
 

@@ -86,7 +86,11 @@ def answer_version(**fields):
         (lambda _: web.Response(body=bytes(2**20 + 1)), UserError, "more than 1 MiB"),
         (lambda _: web.json_response(list(range(201))), UserError, "more than 200 versions"),
         (answer_version(), UserError, "more than 100 references"),
-        (lambda _: web.Response(status=429, headers={"Retry-After": "60"}), WaitingError, "more requests than it"),
+        (
+            lambda _: web.Response(status=429, headers={"Retry-After": "60"}),
+            WaitingError,
+            "limiting the rate of requests",
+        ),
         (answer_version(schemaType="XML"), WaitingError, "doesn't describe a version"),
     ],
 )
@@ -137,5 +141,5 @@ async def test_a_request_beyond_the_limit_is_repeated_no_sooner_than_the_registr
 async def test_a_silent_registry_is_given_up(monkeypatch):
     monkeypatch.setattr(schema_registry, "REQUEST_SECONDS", 0.05)
     async with RawTestServer(lambda _: asyncio.Event().wait(), host="127.0.0.1") as server:
-        with pytest.raises(WaitingError, match="doesn't answer within"):
+        with pytest.raises(WaitingError, match="didn't respond within"):
             await read_subject(str(server.make_url("")))

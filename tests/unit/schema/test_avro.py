@@ -232,7 +232,7 @@ def test_a_record_that_holds_itself_always_has_no_values(schema: Any) -> None:
 @pytest.mark.parametrize(
     ("schema", "value", "told"),
     [
-        ("long", b"\xff" * 10, "at its top: a number is cut off"),
+        ("long", b"\xff" * 10, "at the top level: a number is cut off"),
         ("long", b"\xff" * 9 + b"\x02", "a number is too large"),
         ("int", b"\xff" * 5 + b"\0", "a number is cut off"),
         ("int", b"\xff\xff\xff\xff\x10", "a number is too large"),
@@ -245,7 +245,11 @@ def test_a_record_that_holds_itself_always_has_no_values(schema: Any) -> None:
         (["null", "int"], b"\x01", "a union has no such branch"),
         ({"type": "enum", "name": "E", "symbols": ["A"]}, b"\x02", "an enum has no such symbol"),
         ({"type": "enum", "name": "E", "symbols": ["A"]}, b"\x01", "an enum has no such symbol"),
-        ({"type": "array", "items": "int"}, number(-1) + number(5) + b"\0\0", "a block isn't as long as it says"),
+        (
+            {"type": "array", "items": "int"},
+            number(-1) + number(5) + b"\0\0",
+            "a block doesn't have its declared length",
+        ),
         (
             {
                 "type": "record",
@@ -316,7 +320,9 @@ def test_logical_types_are_read_as_what_expressions_know(schema: Any, value: Any
 )
 def test_values_without_the_meaning_that_their_logical_type_has_are_invalid(schema: Any, value: Any) -> None:
     data = encoded(schema["type"], value)
-    assert misfit(avro(schema), data) == "it doesn't match the schema at its top: it doesn't match its logicalType"
+    assert (
+        misfit(avro(schema), data) == "it doesn't match the schema at the top level: it doesn't match its logicalType"
+    )
     assert misfit(avro(schema["type"]), data) is None
 
 

@@ -39,7 +39,7 @@ def test_a_result_is_written_as_another_encoder_writes_it(schema: Any, value: An
     ("schema", "value", "told"),
     [
         (order(id="long"), {}, "at Order.id: the field is missing"),
-        (order(id="long"), {"id": 1, "secret": 2}, "a field that Order lacks"),
+        (order(id="long"), {"id": 1, "secret": 2}, "a field that Order doesn't define"),
         (order(id=["null", "long"]), {"id": "secret"}, "at Order.id: it isn't a value of long"),
         ("int", 2**31, "isn't a value of int"),
         ("long", 1.5, "isn't a value of long"),
@@ -51,7 +51,7 @@ def test_a_result_is_written_as_another_encoder_writes_it(schema: Any, value: An
         (decimal(3, 2), 10, "more digits than"),
         (decimal(30, 20), 1 / 3, "give the decimal as a string"),
         (decimal(9, 2), float("nan"), "isn't a decimal number"),
-        ({"type": "int", "logicalType": "date"}, MOMENT, "more exact than date"),
+        ({"type": "int", "logicalType": "date"}, MOMENT, "more precise than date"),
         ("double", 2**53 + 1, "can't hold it exactly"),
         (EVENTS, {"id": 1}, "fits both shop.Created and shop.Deleted"),
     ],

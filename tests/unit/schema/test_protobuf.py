@@ -149,7 +149,10 @@ def test_no_file_of_the_machine_is_imported(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("program", "error", "cause"),
-    [("import os; os.kill(os.getpid(), 9)", ValueError, "protoc gave up"), ("import none", OSError, "can't run")],
+    [
+        ("import os; os.kill(os.getpid(), 9)", ValueError, "protoc exceeded its limit"),
+        ("import none", OSError, "can't run"),
+    ],
 )
 def test_only_a_failure_that_the_schema_causes_makes_it_invalid(
     monkeypatch: pytest.MonkeyPatch, program: str, error: type[Exception], cause: str
@@ -248,7 +251,7 @@ def test_a_renamed_message_is_compared_by_its_fields_and_its_records_are_read(bo
 def test_another_message_in_the_first_place_is_no_rename(body: str) -> None:
     old, new = make_schema(SALE), make_schema(body)
     assert new.compare(old)[0].verdict == "Breaking"
-    with pytest.raises(MisfitError, match=r"written as shop\.Order, which is another message"):
+    with pytest.raises(MisfitError, match=r"written as shop\.Order, which is a different message"):
         new.make_reader(old)(b"\x08\x05")
 
 

@@ -103,7 +103,7 @@ def test_records_are_shown_with_the_versions_of_a_registry_as_the_plan_has_froze
             result = simulation.command("replay", "plan", "orders-1", "-n", "shop", "--records")
         assert result.exit_code == 0, result.output
         assert '"note":null' in result.output
-        assert "differs from the plan's" not in result.output
+        assert "differs from the schema in the plan" not in result.output
 
 
 def _replay_across_reordered_symbols(kind):

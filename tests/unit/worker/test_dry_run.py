@@ -45,7 +45,7 @@ def test_it_estimates_the_records_that_cannot_be_evaluated_by_cause() -> None:
     ]
     assert list(estimate_lines(estimate))[1] == (
         "about 300 records would be left out, because the expression can't be evaluated for them: 200 aren't JSON"
-        " (NotJSON), 100 lack a field (MissingField)"
+        " (NotJSON), 100 are missing a field (MissingField)"
     )
 
 

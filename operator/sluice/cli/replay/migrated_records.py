@@ -73,15 +73,25 @@ async def _find_schema(
     place = await locate_topic(to.kube, job.namespace, topic, _name_cluster(cluster, job))
     found = await find_topic_schemas(to.kube, place)
     if place.name != topic:
-        raise BrowseError(f"Topic {topic} stands for topic {place.name}, which hides the schema of topic {topic}")
+        raise BrowseError(
+            f"can't look up the schema of topic {topic}, because the Topic object with that name manages topic "
+            f"{place.name}"
+        )
     if found.notes or found.value is None or place.body is None:
-        why = found.notes[0] if found.notes else "You may not read its Topic, or that has no schema"
-        raise BrowseError(f"the schema of topic {topic} isn't fully known here. {why}")
+        why = (
+            found.notes[0]
+            if found.notes
+            else ("Either you don't have permission to read its Topic object, or the Topic has no schema")
+        )
+        raise BrowseError(f"the schema of topic {topic} isn't fully available to this command. {why}")
     now = found.value
     if place.body["spec"]["schema"].get("registry"):  # the hash then covers ids instead of texts
         now = replace(now, registry="", key_versions=found.key.versions if found.key else ())
     if (planned := next((state for state in list_earlier_states(now) if state.hash == frozen), None)) is None:
-        print_note(f"warning: the schema of topic {topic} differs from the plan's; these records use the present one")
+        print_note(
+            f"warning: the schema of topic {topic} differs from the schema in the plan; these records are shown "
+            "with the current schema"
+        )
     return planned or now
 
 

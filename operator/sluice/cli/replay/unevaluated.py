@@ -47,7 +47,10 @@ def explain_listing(job: ReplayJob, context: str | None) -> list[str]:
     if select.value.framing is Framing.CONFLUENT and not _has_source_schema(plan):
         return ["topic search can list them once the source's Topic has a schema with framing: Confluent"]
     if job.spec.mode is Mode.REDRIVE and job.spec.redrive.format is DeadLetterFormat.SHARE_GROUP:
-        return ["topic search can't list them: the Redrive has evaluated the records that dead letters point to"]
+        return [
+            "topic search can't list them, because the Redrive evaluated the original records that the dead "
+            "letters point to"
+        ]
     topic = (
         next((problem.topic for problem in causes if problem.topic), None)
         or job.status.source_topic
@@ -110,4 +113,4 @@ def _list_caveats(spec: ReplayJobSpec, select: Selection, plan: ReplayPlan, topi
     if len(plan.topics or ()) > 1:
         yield f"repeat the search for the sources other than {topic}"
     if spec.source.archive is not None:
-        yield "the search lists only what Kafka still has, and doesn't read the archive"
+        yield "the search lists only records that are still in Kafka, and doesn't read the archive"

@@ -103,7 +103,9 @@ async def find_current_version(
     if latest is None:
         return None, versions
     if len(latest.text.definition) > MAX_SCHEMA:
-        raise RegistryRefusedError(f"has a latest version of {subject} beyond Sluice's {MAX_SCHEMA:,} characters")
+        raise RegistryRefusedError(
+            f"returned a latest version of {subject} that exceeds Sluice's limit of {MAX_SCHEMA:,} characters"
+        )
     return replace(latest, text=replace(latest.text, message=spec.message, checks_formats=spec.check_formats)), versions
 
 

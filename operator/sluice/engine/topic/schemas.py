@@ -193,8 +193,8 @@ async def _sync_subject(
 
     def permit(written: str) -> None:
         if (owner := owners.get(written, topic.key)) != topic.key:
-            remedy = "change the schema there, or set another schema.subject"
-            why = f"{owner} registers in subject {written}, which lacks this text: {remedy}"
+            remedy = "change the schema in that Topic, or set a different schema.subject"
+            why = f"{owner} registers in subject {written}, and that subject doesn't contain this definition: {remedy}"
             raise UserError(Reason.SCHEMA_NOT_REGISTERED, why)
 
     current, versions = await find_current_version(client, subject, spec)
@@ -250,7 +250,9 @@ async def _sync_subject(
     )
     ids = {version.id for version in listed}
     if gone := [name_version(v) for v in (stored.versions if stored else ()) if v.id not in ids and v.id is not None]:
-        message = f"subject {subject} doesn't have {join_some(gone)}, so replays can't read such records any more"
+        message = (
+            f"subject {subject} doesn't have {join_some(gone)}, so replays can no longer read records of these versions"
+        )
         scan.context.events.publish(topic, "Warning", "SchemaVersionsLost", message)
     return _report(scan, topic, status, notes)
 
@@ -288,7 +290,7 @@ def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: S
     if status.subject and status.version != status.versions[-1].version:
         message += f", which also has the later {name_version(status.versions[-1])}"
     if status.subject and status.guid is None:
-        message += ". The registry gives no GUIDs, so records with a GUID in a header count as invalid"
+        message += ". The registry doesn't provide GUIDs, so records with a GUID in a header are treated as invalid"
     return StepReport({"schema_": status}, [make_condition(_READY, True, Reason.SCHEMA_ACCEPTED, message)])
 
 

@@ -28,8 +28,8 @@ _NEW_CALLS: Final = {
 }
 """Functions, with their numbers of arguments, that failed for each record in release 0.3.0."""
 CONTINUED_BY_OTHER_RULES: Final = (
-    "another release of Sluice began to copy this range, and its rules for expressions and migrations may differ from"
-    " those by which the rest is copied (see the upgrade notes)"
+    "another release of Sluice began to copy this range, and this release may evaluate expressions and migrations "
+    "differently for the remaining records (see the upgrade notes)"
 )
 
 

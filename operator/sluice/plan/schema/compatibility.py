@@ -94,7 +94,7 @@ def name_version(version: SchemaVersion | VersionStatus) -> str:
     number = version.number if isinstance(version, SchemaVersion) else version.version
     name = f"id {version.id}" if version.id is not None else version.guid and f"GUID {version.guid}"
     if number is None:
-        return f"the version with {name}" if name else "the former definition"
+        return f"the version with {name}" if name else "the previous definition"
     return f"version {number} ({name})" if name else f"version {number}"
 
 
@@ -124,12 +124,13 @@ def check_schema_change(
         if accepted.hash != hash_text(current):
             verdict = compare_versions(new, current, [*earlier[-1:], *filter(None, [former])], earlier[:-1])
             if former is not None and _may_misread(new, former):
-                risk = "records of the former definition will be decoded with the new one, and may be misread"
+                risk = "records of the previous definition will be decoded with the new one, and may be misread"
                 if not is_enforced(new) or new.framing is Framing.CONFLUENT:
                     verdict.warnings.append(risk)
                 elif not verdict.refusals and new.allow_unproven != hash_text(current):
                     remedy = (
-                        f"If there are none, or you have checked it, set schema.allowUnproven: {hash_text(current)!r}"
+                        "If there are no such records, or you have checked the change, set schema.allowUnproven: "
+                        f"{hash_text(current)!r}"
                     )
                     verdict.refusals.append(Problem(Reason.SCHEMA_UNPROVEN, f"without a schema id, {risk}. {remedy}"))
         if (loss := find_lost_versions(new, accepted)) is not None:
@@ -146,7 +147,7 @@ def check_schema_change(
 
 
 def _may_misread(spec: TopicSchema, former: SchemaVersion) -> bool:
-    """Whether Avro records of the former definition name no version, and have other bytes than the new one expects."""
+    """Whether Avro records of the previous definition have no schema id, and bytes that the new one misreads."""
     if former.id is not None or spec.format is not SchemaFormat.AVRO or spec.versioned:
         return False
     from sluice.schema.avro_layout import has_same_layout
@@ -205,8 +206,8 @@ def _find_invalid_text(spec: TopicSchema) -> str | None:
         for name in {version.id, version.guid} - {None}:
             if name in names:
                 return (
-                    f"spec.schema has the id {name} twice: versions lists only the earlier versions, and definition"
-                    " has its own id in schemaId or schemaGuid"
+                    f"spec.schema has the id {name} twice: list only the earlier versions in versions, and put the id "
+                    "of definition in schemaId or schemaGuid"
                 )
             names.add(name)  # type: ignore[arg-type]
     return None
@@ -237,16 +238,16 @@ def find_lost_versions(spec: TopicSchema, accepted: SchemaStatus) -> Problem | N
     if not lost or spec.allow_unproven == consent:
         return None
     effects = [
-        f"{name_version(version)} has another definition now, so its records would be misread"
+        f"{name_version(version)} now has a different definition, so its records would be misread"
         if found
         else f"{name_version(version)} is no longer listed, so its records would be unreadable"
         for version, found in lost.values()
     ]
     return Problem(
         Reason.SCHEMA_INCOMPATIBLE,
-        f"in spec.schema, {join_some(list(dict.fromkeys(effects)), _SHOWN)}. Keep each earlier definition with its id"
-        " in schema.versions, also in a revert, and give a new definition a new id. If this corrects a mistake,"
-        f" or `kubectl sluice topic verify` finds no such records, set schema.allowUnproven: {consent!r}",
+        f"in spec.schema, {join_some(list(dict.fromkeys(effects)), _SHOWN)}. Keep each earlier definition with its id "
+        "in schema.versions, even when you revert a change, and give a new definition a new id. If this corrects a "
+        f"mistake, or `kubectl sluice topic verify` finds no such records, set schema.allowUnproven: {consent!r}",
     )
 
 
@@ -302,9 +303,10 @@ def _refuse_reused_numbers(
             more = f"; and {len(reused) - _SHOWN} more" if len(reused) > _SHOWN else ""
             yield Problem(
                 Reason.SCHEMA_INCOMPATIBLE,
-                f"in the new schema, {'; '.join(reused[:_SHOWN])}{more}. Old records would be misread if a number got"
-                " another meaning: keep each removed number reserved, and take unused numbers for what you add. If no"
-                f" record has such a number with another meaning, set schema.allowUnproven: {hash_text(new)!r}",
+                f"in the new schema, {'; '.join(reused[:_SHOWN])}{more}. Old records would be misread if a number "
+                "changed its meaning: keep each removed number reserved, and give new fields and enum values unused "
+                "numbers. If no record uses such a number with its previous meaning, set schema.allowUnproven: "
+                f"{hash_text(new)!r}",
             )
 
 
@@ -328,9 +330,9 @@ def _compare_pair(spec: TopicSchema, new: SchemaText, old: SchemaVersion, notes:
         if breaking := found[ChangeVerdict.BREAKING]:
             yield Problem(
                 Reason.SCHEMA_INCOMPATIBLE,
-                f"the new schema isn't {claim}: {_describe(breaking)}. Make a compatible change, or migrate the"
-                " records to another topic with a ReplayJob. To allow it anyway, set schema.compatibility: None, and"
-                f" afterwards {mode}",
+                f"the new schema isn't {claim}: {_describe(breaking)}. Make a compatible change, or migrate the "
+                "records to another topic with a ReplayJob. To allow it anyway, set schema.compatibility: None for "
+                f"this change, and set it back to {mode} afterwards",
             )
         elif (unknown := found[ChangeVerdict.UNKNOWN]) and spec.allow_unproven != hash_text(new):
             yield Problem(
@@ -348,7 +350,7 @@ def _list_differences(reader: SchemaText, writer: SchemaText) -> Sequence[Schema
     try:
         return compile_schema(reader).compare(compile_schema(writer))
     except ValueError as error:
-        return [SchemaDifference(ChangeVerdict.UNKNOWN, "", f"one of the two can't be compiled: {error}")]
+        return [SchemaDifference(ChangeVerdict.UNKNOWN, "", f"one of the two versions can't be compiled: {error}")]
 
 
 def _describe(differences: Sequence[SchemaDifference]) -> str:
@@ -372,6 +374,6 @@ def warn_of_misreading(spec: TopicSchema) -> str | None:
     if spec.compatibility is not None:
         return None
     return (
-        f"spec.schema ignores a schema id in the header __value_schema_id, {effect}: set framing: Confluent with"
-        " schema.registry or versions. If the records have no id, set schema.compatibility to end this warning"
+        f"spec.schema ignores a schema id in the header __value_schema_id, {effect}: set framing: Confluent with "
+        "schema.registry or versions. If the records have no id, set schema.compatibility to silence this warning"
     )

@@ -97,9 +97,9 @@ def explain_lost_subject(
     if accepted.subject != subject or spec.allow_unproven == consent or any(v.id == accepted.id for v in versions):
         return None
     return (
-        f"subject {subject} no longer has {name_version(accepted)}. A registry that has lost its data gives out its ids"
-        " again, and records with them would be misread: restore the registry with its ids. To register anyway, set"
-        f" schema.allowUnproven: {consent!r}"
+        f"subject {subject} no longer has {name_version(accepted)}. If the registry has lost its data, it will assign "
+        "the same ids to other schemas, and existing records would be misread: restore the registry with its "
+        f"original ids. To register anyway, set schema.allowUnproven: {consent!r}"
     )
 
 
@@ -107,7 +107,10 @@ def explain_foreign_subject(limits: TenantLimits | None, subject: str) -> str | 
     """The reason that a namespace may not use a subject, or None."""
     name = UsedName(NameKind.SUBJECT, subject, "of spec.schema or one of its references")
     if limits is not None and subject.startswith(":"):
-        return f"{name} names a context of the registry, for which spec.tenants has no prefixes: use a plain subject"
+        return (
+            f"{name} refers to a registry context, which the prefixes in spec.tenants don't cover: use a subject "
+            "without a context"
+        )
     return None if limits is None or limits.allows(name) else limits.explain_refusal(name)
 
 

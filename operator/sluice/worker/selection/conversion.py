@@ -28,10 +28,10 @@ from sluice.worker.selection.schema_validation import compile_validators
 from sluice.worker.selection.value_versions import Findings, apply_each, compile_versions
 
 TOO_LARGE: Final = (
-    "the migrated values of this batch are more than a worker has memory for: shorten the defaults in the target's"
-    " schema or the results of spec.target.migrations, or leave the batch out of the range"
+    "the migrated values of this batch don't fit in a worker's memory: shorten the defaults in the target's schema "
+    "or the results of spec.target.migrations, or leave the batch out of the range"
 )
-_IN_HEADER: Final = f"a header names its schema: {LIST_VERSIONS} of the source's Topic, with framing: Confluent"
+_IN_HEADER: Final = f"its schema id is in a header: {LIST_VERSIONS} of the source's Topic, with framing: Confluent"
 _FAIL: Final = ValueRule(None, OnInvalid.FAIL.value)
 _MOST_GROWTH: Final = 32 * 1024 * 1024
 """Bytes by which the values of one group may grow, beyond twice their size."""
@@ -112,7 +112,7 @@ class RecordConverter:
         if (frame := group.frame) is None:
             return "its key has no schema id (keyFraming: Confluent)"
         if (mapping := self._of_keys.get(frame.name)) is None or mapping.by == VersionConversion.INVALID:
-            return f"its key was written with {frame}, which has no counterpart among the target's schemas of keys"
+            return f"its key was written with {frame}, which isn't among the target's key schemas"
         edits.set_frame(group, _encode_frame(mapping, frame, frame.indexes), keys=True)
         return None
 
@@ -123,7 +123,7 @@ class RecordConverter:
         version, target = self._source.finder.find(group.frame), self._target
         mapping = self._of_values[version.id, version.guid]
         if mapping.by == VersionConversion.INVALID:
-            raise MisfitError("the target's schema has no version that is the same as its own")
+            raise MisfitError("the target's schema doesn't include the version that it was written with")
         if mapping.by == VersionConversion.ID and group.frame is not None:
             edits.set_frame(group, _encode_frame(mapping, group.frame, group.frame.indexes))
             return {}
@@ -145,7 +145,9 @@ class RecordConverter:
     @staticmethod
     def _find_converter(current: CompiledSchema, writer: CompiledSchema) -> Callable[[bytes], bytes]:
         if type(current) is not type(writer):
-            raise MisfitError("it has another format than the target's schema, and no entry in spec.target.migrations")
+            raise MisfitError(
+                "its format differs from the target's schema, and spec.target.migrations has no entry for its version"
+            )
         return current.make_converter(writer)
 
     def _evaluate(

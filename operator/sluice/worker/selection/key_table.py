@@ -33,8 +33,8 @@ class EntryBudget:
         self._taken += entries
         if self._taken > self._most:
             raise RefusedError(
-                f"the partitions of this worker have more than {self._most:,} distinct keys or ids (or gaps "
-                f"between present records), which is as many as a worker can track: {ADVICE}"
+                f"the partitions of this worker have more than {self._most:,} distinct keys or ids (or gaps between "
+                f"present records), which is the most that a worker can track: {ADVICE}"
             )
 
 

@@ -219,8 +219,8 @@ class RedriveRouting:
             )
             whose = format_of(columns.data, headers)
             other = whose is not None and whose is not self._format
-            remedy = f"; they are those of {whose.value}: set redrive.format to it" if whose and other else ""
-            return f"its headers don't say where it comes from (format {self._format.value}){remedy}"
+            remedy = f"; they match the format {whose.value}: set redrive.format to it" if whose and other else ""
+            return f"its headers don't identify its origin (format {self._format.value}){remedy}"
         topic = origin.topic[:_LONGEST_NAME]
         if origin.topic not in self._ways:
             return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics"
@@ -233,7 +233,7 @@ class RedriveRouting:
             return f"{pointer}, but the topic was restored from an archive since then, with other offsets"
         if letter.lack is MissingOriginal.YOUNGER:
             return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"
-        return f"{pointer}, where there is no record (any more)"
+        return f"{pointer}, where there is no record (it may have been deleted)"
 
 
 def _explain_unroutable(where: str, offset: int, why: str) -> str:

@@ -80,11 +80,11 @@ def _explain_invalid(where: str, bad: InvalidSample) -> str:
     key = "none" if bad.key is None else quote_record_text(bad.key)
     shown = f"; key {key}, value {quote_record_text(bad.value)}" if bad.value is not None else ""
     return (
-        f"{where}, offset {bad.offset}: the value is invalid: {bad.reason}{shown}. It isn't copied, nor is anything"
-        " after it in its partition; records committed before it stay in the target. To continue there, delete this"
-        " ReplayJob and apply it again with spec.validation.onInvalid: Skip or DeadLetter. Or correct the schema of"
-        " the target's Topic, or spec.target.migrations if there are any, and create another ReplayJob whose range"
-        " begins at status.progress.positions"
+        f"{where}, offset {bad.offset}: the value is invalid: {bad.reason}{shown}. It isn't copied, and neither is "
+        "any later record of its partition; records committed before it stay in the target. To continue there, "
+        "delete this ReplayJob and apply it again with spec.validation.onInvalid: Skip or DeadLetter. Or correct the "
+        "schema of the target's Topic, or spec.target.migrations if there are any, and create another ReplayJob "
+        "whose range begins at status.progress.positions"
     )
 
 

@@ -45,8 +45,8 @@ def test_watch_and_report_count_broken_records_apart_and_the_ledger_keeps_the_co
     watched = shop.command("replay", "watch", "shop/fix", ctrl_c=120)
     assert watched.exit_code == 0
     assert (
-        "12 records were left out, because the expression can't be evaluated for them: 8 lack a field (MissingField), "
-        "4 aren't JSON (NotJSON); 4 records didn't match the filters"
+        "12 records were left out, because the expression can't be evaluated for them: 8 are missing a field "
+        "(MissingField), 4 aren't JSON (NotJSON); 4 records didn't match the filters"
     ) in watched.stdout
     for printed in (watched.stdout, shop.command("replay", "report", "shop/fix").stdout):
         assert "4 aren't JSON (NotJSON), such as offset 2 of partition 0: the value can't be read" in printed

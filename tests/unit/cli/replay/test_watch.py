@@ -229,4 +229,4 @@ def test_the_command_says_where_it_differs_from_the_replay() -> None:
     )
     assert "--cluster demo --from offset:10 --to offset:51 --where" in command
     assert "may list more" in more
-    assert "only what Kafka still has" in less
+    assert "only records that are still in Kafka" in less

@@ -67,7 +67,7 @@ async def test_values_are_judged_by_what_the_topics_said_that_they_go_to(dead: W
     dead.traces.ledger.clear()
     dead.job.apply(status=status, **asked, validation={"onInvalid": "Skip"})
     dead.restart()
-    assert "and one of the topics again, orders has another schema now" in str(await dead.job.expect_error())
+    assert "and one of the topics again, orders now has a different schema" in str(await dead.job.expect_error())
 
 
 async def test_its_end_says_what_was_left_where_it_was(dead: World) -> None:

@@ -242,7 +242,7 @@ async def test_what_real_serializers_register_reads_their_records(world, client,
     payload, compiled = framed[6 if format_ == "Protobuf" else 5 :], compile_schema(schema.text)
     assert compiled.make_reader(compiled)(payload) == {"price": {"cents": 7}}
     if schema.current.guid is None:
-        assert "gives no GUIDs" in world.message(key, "SchemaReady")
+        assert "doesn't provide GUIDs" in world.message(key, "SchemaReady")
     else:
         in_header = make_serializer(options | {"schema.id.serializer": confluent.header_schema_id_serializer})
         assert in_header(value, context) == payload

@@ -321,7 +321,7 @@ async def test_one_topics_slow_registration_is_no_outage_for_the_others(world, r
 
     def time_out(method, *more):
         if method == "POST":
-            raise RegistryDownError("doesn't answer")
+            raise RegistryDownError("didn't respond")
         return answer(method, *more)
 
     registry.answer = time_out
@@ -376,7 +376,7 @@ async def test_an_import_may_be_longer_than_a_definition_and_comments_are_not_re
         world.condition(await apply(world, "a", registry="Follow", subject="orders-value"), "SchemaReady") == ACCEPTED
     )
     follower = await apply(world, "b", registry="Follow", subject="shop.Money")
-    assert "beyond Sluice's 100,000 characters" in world.message(follower, "SchemaReady")
+    assert "exceeds Sluice's limit of 100,000 characters" in world.message(follower, "SchemaReady")
 
 
 async def test_a_number_of_a_soft_deleted_version_is_not_registered_again(world, registry):

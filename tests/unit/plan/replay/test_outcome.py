@@ -122,7 +122,9 @@ def problem(cause: str, records: int, reason: str = "") -> dict[str, Any]:
 def test_records_that_could_not_be_evaluated_are_counted_apart_from_those_that_do_not_match() -> None:
     problems = [problem("MissingField", 502), problem("NotJSON", 6)]
     measured = progress(1347, filtered=4187, unevaluated=508, expression_problems=problems)
-    causes = "the expression can't be evaluated for them: 502 lack a field (MissingField), 6 aren't JSON (NotJSON)"
+    causes = (
+        "the expression can't be evaluated for them: 502 are missing a field (MissingField), 6 aren't JSON (NotJSON)"
+    )
     assert describe_outcome("again", plan(), measured).split("; ")[1:] == [
         f"508 records were left out, because {causes}",
         "3,679 records didn't match the filters",

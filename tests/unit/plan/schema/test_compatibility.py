@@ -105,8 +105,11 @@ def test_what_cannot_be_proved_needs_a_consent_to_that_very_version():
     ("new", "effect"),
     [
         ({"definition": V2, "schemaId": 2, "versions": []}, "version 1 (id 1) is no longer listed"),
-        ({"definition": V2, "schemaId": 1, "versions": []}, "version 1 (id 1) has another definition"),
-        ({"definition": V2, "schemaId": 2, "versions": [{"id": 1, "definition": V2}]}, "has another definition"),
+        ({"definition": V2, "schemaId": 1, "versions": []}, "version 1 (id 1) now has a different definition"),
+        (
+            {"definition": V2, "schemaId": 2, "versions": [{"id": 1, "definition": V2}]},
+            "now has a different definition",
+        ),
     ],
 )
 def test_an_id_keeps_its_definition_unless_the_loss_has_a_consent(new, effect):
@@ -134,7 +137,7 @@ def test_the_way_back_from_a_spec_that_the_reconciler_has_refused_is_open():
         (make_history(V1, V2, schemaId=1), "has the id 1 twice"),
         (make_history(make_order(ID | {"default": "x"})), "has a default that doesn't fit"),
         (make_spec("message {", format="Protobuf"), "spec.schema.definition isn't a valid Protobuf schema"),
-        (make_spec('{"subject": "a", "schema": "{}"}', format="JSONSchema"), "answer of a schema registry"),
+        (make_spec('{"subject": "a", "schema": "{}"}', format="JSONSchema"), "response of a schema registry"),
     ],
 )
 def test_invalid_schemas_are_refused(spec, error):
@@ -215,7 +218,7 @@ def test_a_number_of_protobuf_is_never_given_to_something_else(history, words):
 @pytest.mark.parametrize("compatibility", ["Forward", "Full"])
 def test_a_reserved_number_is_kept_in_each_direction_and_without_versions(compatibility):
     old, new = (make_spec(text, format="Protobuf", compatibility=compatibility) for text in (RESERVED, COUPON))
-    assert "which the former definition reserves" in find_refusal(new, old)
+    assert "which the previous definition reserves" in find_refusal(new, old)
 
 
 @pytest.mark.parametrize(

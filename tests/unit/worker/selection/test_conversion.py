@@ -83,7 +83,7 @@ def test_without_validation_the_first_record_that_cant_be_converted_ends_the_rep
     rows = [(None, value, [], 0) for value in (in_front(1) + good, in_front(2) + good, in_front(1))]
     with pytest.raises(InvalidRecordError, match=r"offset 1: .* ends before all fields .*schema id 2"):
         convert(rows, map_id(1, 12, "Rules"), map_id(2, 12, "Rules"))
-    with pytest.raises(InvalidRecordError, match=r"offset 1: .* has no version that is the same.*target\.migrations"):
+    with pytest.raises(InvalidRecordError, match=r"offset 1: .* doesn't include the version.*target\.migrations"):
         convert(rows, map_id(1, 11, "Id"), map_id(2, None, "Invalid"))
 
 
@@ -148,7 +148,7 @@ def test_values_that_outgrow_the_memory_are_converted_in_parts_or_refused(monkey
     row, mapping = (None, in_front(1) + b"\0\0", [], 0), map_id(1, 12, "Expression", cel="value")
     rules = RecordRules(read_by=SOURCE, read_there=TARGET, mappings=(mapping,))
     assert len(rows_of(pieces_of(log_bytes([Laid([row] * 2, NONE)] * 8), rules))) == 16
-    with pytest.raises(RefusedError, match="more than a worker has memory for"):
+    with pytest.raises(RefusedError, match="don't fit in a worker's memory"):
         pieces_of(log_bytes([Laid([row] * 16, NONE)]), rules)
 
 
@@ -158,7 +158,7 @@ def test_avro_whose_header_names_a_schema_isnt_migrated_by_a_topic_that_reads_no
     source, values = Schema("Avro", json.dumps(OLD)), ValueRule(TARGET, "Skip")
     pieces = convert(rows, VersionMapping(1, "Rules", to_id=12), source=source, values=values)
     assert rows_of(pieces) == [(None, in_front(12) + encode(NEW, {"id": 7, "text": "a"}), [], 0)]
-    assert "a header names its schema" in pieces[0].samples[0].reason
+    assert "its schema id is in a header" in pieces[0].samples[0].reason
 
 
 def test_a_record_that_grows_past_the_targets_limit_ends_the_replay_and_is_never_skipped():

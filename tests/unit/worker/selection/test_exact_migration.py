@@ -84,7 +84,7 @@ def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target
 @pytest.mark.parametrize(
     ("source", "cel", "target", "cause"),
     [
-        (TIME, "value", avro(MICROS, 0), "more exact than timestamp-micros; to round it, use"),
+        (TIME, "value", avro(MICROS, 0), "more precise than timestamp-micros; to round it, use"),
         (TIME, "{'a': value.a + duration('1s')}", TIME, "exact value and duration; to round it, use"),
         (TIME, "{'wait': value.a}", TIME, "Duration can't be made of"),
         (text(2**64), "{'a': value.a == 1.0}", text(0), "exact value and double"),
@@ -93,7 +93,7 @@ def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target
         (text(2**53 + 1), "{'extra': value}", TIME, "a number that a double rounds"),
         (text('1,"a":2'), "value", text(0), "has a key twice"),
         (avro("bytes", b"\xff"), "{'a': string(value.a)}", text(0), "string got a value that is invalid"),
-        (UNKNOWN_FIELD, "value", TIME, "would lose fields that the source's schema lacks"),
+        (UNKNOWN_FIELD, "value", TIME, "would lose fields that the source's schema doesn't define"),
         (UNKNOWN_FIELD, "value", text(0), "unknown fields"),
     ],
 )

@@ -128,7 +128,7 @@ def test_the_rules_renumber_closed_enums_and_extensions_and_keep_unknown_fields(
 def test_a_name_that_the_target_lacks_and_a_number_that_only_it_lists_are_invalid(cel):
     target = protobuf("Status a = 1;", {"a": 9}, "enum Status { NEW = 0; LOST = 2; PAID = 3; }", "shop.v2")
     for value in ("CANCELLED", 3):
-        with pytest.raises(InvalidRecordError, match=r"whose name shop\.v2\.Status lacks"):
+        with pytest.raises(InvalidRecordError, match=r"whose name isn't in shop\.v2\.Status"):
             migrate(protobuf("Status a = 1;", {"a": value}, OLD_STATUS), cel, target)
     assert migrate(protobuf("Status a = 1;", {"a": 9}, OLD_STATUS), cel, target) == target[1]
 

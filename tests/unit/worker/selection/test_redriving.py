@@ -241,7 +241,7 @@ def test_what_pointers_point_to_is_sent_as_it_is_and_what_is_gone_is_told(
     assert [one for piece in pieces for one in rows_of([piece])] == limited
     counts = sum((piece.counts() for piece in pieces), Counts())
     assert (counts.unresolvable, counts.exhausted) == (gone, len(expected) - len(limited))
-    assert all("where there is no record (any more)" in one.reason for one in counts.samples)
+    assert all("where there is no record (it may have been deleted)" in one.reason for one in counts.samples)
 
 
 @pytest.mark.parametrize(
@@ -272,7 +272,7 @@ def replays(row: Row) -> int:
 @pytest.mark.parametrize(
     ("place", "why"),
     [
-        (None, r"don't say where it comes from \(format Connect\)"),
+        (None, r"don't identify its origin \(format Connect\)"),
         (RecordOrigin("other", 0), "comes from topic ‟other”"),
     ],
 )
@@ -291,7 +291,7 @@ def test_one_that_cannot_go_back_ends_the_replay_by_name_unless_it_is_to_be_left
 def test_the_headers_of_another_format_are_known_by_their_names() -> None:
     letter = [Laid([(b"k", b"v", [("dead-letter-topic", b"orders"), ("dead-letter-partition", b"0")], 0)], 0)]
     (reason,) = [one.reason for piece in redriven(letter) for one in piece.samples]
-    assert reason.endswith("(format Connect); they are those of SmallRye: set redrive.format to it")
+    assert reason.endswith("(format Connect); they match the format SmallRye: set redrive.format to it")
 
 
 OF_TARGETS = (

@@ -107,7 +107,7 @@ def test_a_batch_with_hundreds_of_different_ids_has_each_record_counted():
         ("Confluent", b"\3\0" + b'"' * 16 + PAYLOAD, [], "AWS Glue's registry"),
         ("None", b"\xc3\1" + b"\7" * 8 + PAYLOAD, [], "Avro's single-object encoding"),
         ("None", in_front(1) + PAYLOAD, [], "set framing: Confluent"),
-        ("Confluent", PAYLOAD, [(HEADER, by_guid(1))], "a header names its schema: set spec.schema.versions"),
+        ("Confluent", PAYLOAD, [(HEADER, by_guid(1))], "its schema id is in a header: set spec.schema.versions"),
     ],
 )
 def test_a_framing_that_isnt_read_is_named(framing, value, headers, hint):

@@ -150,8 +150,9 @@ async def _find_schema_of_origins(context: Context, job: ReplayJob, *, everywher
     if versioned and len(schemas) > 1:
         raise UserError(
             Reason.SCHEMA_INVALID,
-            f"spec.select.value reads all dead letters with one schema, and topics {join_some(names)} have different"
-            " ones: create a Redrive for each topic, with spec.select.headers for the header that names it",
+            f"spec.select.value reads all dead letters with one schema, and topics {join_some(names)} have different "
+            "schemas: create a Redrive for each topic, and use spec.select.headers to select that topic's dead "
+            "letters",
         )
     return schemas.pop() if len(schemas) == 1 and (versioned or origin_topics(spec)) else None
 
@@ -202,8 +203,8 @@ def _restore_schemas(spec: ReplayJobSpec, found: Schemas, planned: TopicPlan) ->
             return state
         raise UserError(
             Reason.SCHEMA_INVALID,
-            f"the ledger has lost schema {frozen}, which this replay uses, and {where} has another schema now: restore "
-            f"{frozen} there until the replay has ended, or create another ReplayJob",
+            f"the ledger has lost schema {frozen}, which this replay uses, and {where} now has a different schema: "
+            f"restore {frozen} there until the replay has ended, or create another ReplayJob",
         )
 
     def restore_one(frozen: str | None, schema: Schema | None, where: str) -> Schema | None:

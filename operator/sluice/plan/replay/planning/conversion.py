@@ -32,7 +32,7 @@ from sluice.schema.versions import VersionFinder
 
 _MOST_WARNINGS: Final = 5
 _LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
-_BY_EXPRESSION: Final = "An entry in spec.target.migrations converts it by an expression"
+_BY_EXPRESSION: Final = "To convert it with an expression, add an entry to spec.target.migrations"
 FoundIds = Mapping[tuple[bool, SchemaText], int | None]
 """The ids under which the target's registry has schemas of the source, by whether they are of keys and by text."""
 
@@ -196,7 +196,10 @@ def _explain_lost_header(spec: ReplayJobSpec, target: Schema) -> str | None:
     removed = {*spec.headers.drop, *spec.headers.rename} if spec.headers else set()
     for name, framing in ((VALUE_HEADER, target.framing), (KEY_HEADER, target.key_framing)):
         if name in removed and framing == Framing.CONFLUENT:
-            return f"spec.headers removes {name}, where records with that header get the target's id: leave it as it is"
+            return (
+                f"spec.headers removes {name}, but the replay writes the target's schema id to that header: don't "
+                "drop or rename it"
+            )
     return None
 
 
@@ -208,10 +211,10 @@ def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
         if not names:
             why = "see status.schema of its Topic"
             if not VersionFinder(source).listed:
-                why = f"without a list of ids, all values count as version {source.current.number or 1}"
-            return f"{field} names no version of the schema of topic {spec.source.topic}: {why}"
+                why = f"without a list of ids, all values are treated as version {source.current.number or 1}"
+            return f"{field} doesn't match any version of the schema of topic {spec.source.topic}: {why}"
         if names & taken:
-            return f"{field} names the same version as an earlier entry: remove one of them"
+            return f"{field} refers to the same version as an earlier entry: remove one of them"
         taken |= names
     return explain_invalid_migration(spec)
 
@@ -240,8 +243,8 @@ def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Sche
     moves = any(mapping.key for mapping in observed.schemas.mappings)
     if moves and spec.target.partitioning is not TargetPartitioning.BY_KEY:
         return (
-            "keys get other schema ids in the target's registry, so producers there choose other partitions for them:"
-            " set spec.target.partitioning to ByKey"
+            "keys have different schema ids in the target's registry, so producers there assign them to different "
+            "partitions: set spec.target.partitioning to ByKey"
         )
     return None
 
@@ -251,14 +254,14 @@ def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[Change
     for mapping, changes in zip(schemas.mappings, _list_changes(schemas), strict=True):
         name = f"{describe_version(mapping)} of topic {spec.source.topic}"
         if mapping.by == VersionConversion.INVALID:
-            remedy = "register it there or add it to spec.schema.versions, since a replay registers nothing"
+            remedy = "register it there or add it to spec.schema.versions, because a replay never registers schemas"
             yield (
                 ChangeVerdict.BREAKING,
                 f"{_name_topic(spec, target=True)} doesn't have the schema of {name}: {remedy}",
             )
         elif changes.differences:
             found, *others = sort_differences(changes.differences)
-            effect = "has a difference from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
+            effect = "differs from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
             text = f"{name} {effect} the schema of {_name_topic(spec, target=True)}: {describe_difference(found)}"
             text += f" (and {format_count(len(others), 'more difference')})" if others else ""
             yield found.verdict, text if mapping.cel else f"{text}. {_BY_EXPRESSION}"
@@ -290,9 +293,9 @@ def warn_of_unconverted_values(spec: ReplayJobSpec, source: SchemaText, target: 
     if (found := _compare(target, source)) is None or found.verdict is not ChangeVerdict.BREAKING:
         return []
     return [
-        f"values of {_name_topic(spec, target=False)} are copied unchanged, but don't fit the schema of"
-        f" {_name_topic(spec, target=True)} ({describe_difference(found)}), so its consumers may misread them: to"
-        " convert them, set spec.target.schema to Migrate (--schema Migrate). Keep removes this warning"
+        f"values of {_name_topic(spec, target=False)} are copied unchanged, but don't fit the schema of "
+        f"{_name_topic(spec, target=True)} ({describe_difference(found)}), so its consumers may misread them: to "
+        "convert them, set spec.target.schema to Migrate (--schema Migrate). Set it to Keep to silence this warning"
     ]
 
 
@@ -302,9 +305,9 @@ def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str
     if is_cross_cluster(spec) and not observed.shared_registry:
         if spec.target.schema_ is None:
             yield (
-                "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another"
-                " schema registry, it needs the same schemas under the same ids. Otherwise set spec.target.schema to"
-                " Translate or Migrate; Keep removes this warning"
+                "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another "
+                "schema registry, it needs the same schemas under the same ids. Otherwise set spec.target.schema to "
+                "Translate or Migrate; set it to Keep to silence this warning"
             )
         elif spec.converts and schemas.read_by is not None and schemas.read_by.key_framing != Framing.CONFLUENT:
             yield "keys are copied unchanged: if they have schema ids, set spec.schema.keyFraming in both Topics"
@@ -312,11 +315,11 @@ def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str
     losses = [text for _, text in gravest_first]
     if spec.select is not None and spec.select.value is not None and (source := schemas.read_by) is not None:
         losses += (
-            f"version {version.number} of topic {spec.source.topic} may not be readable in the current shape"
-            f" ({describe_difference(found)}): spec.select.value.onError decides about such records"
+            f"version {version.number} of topic {spec.source.topic} may not be readable in the current shape "
+            f"({describe_difference(found)}): spec.select.value.onError determines what happens to such records"
             for version in source.versions
             if (found := _compare(source.text, version.text)) and found.verdict is ChangeVerdict.BREAKING
         )
     yield from losses[:_MOST_WARNINGS]
     if more := len(losses[_MOST_WARNINGS:]):
-        yield f"there are such warnings for {format_count(more, 'more version')} of topic {spec.source.topic}"
+        yield f"similar warnings apply to {format_count(more, 'more version')} of topic {spec.source.topic}"

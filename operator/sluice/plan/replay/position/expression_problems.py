@@ -15,7 +15,7 @@ _PHRASES: Final = {
     ExpressionProblem.UNKNOWN_SCHEMA_ID: ("has an unknown schema id", "have an unknown schema id"),
     ExpressionProblem.SCHEMA_MISMATCH: ("doesn't match the schema", "don't match the schema"),
     ExpressionProblem.TOMBSTONE: ("has no value", "have no value"),
-    ExpressionProblem.MISSING_FIELD: ("lacks a field", "lack a field"),
+    ExpressionProblem.MISSING_FIELD: ("is missing a field", "are missing a field"),
     ExpressionProblem.NULL_VALUE: ("has null in place of a value", "have null in place of a value"),
     ExpressionProblem.WRONG_TYPE: ("has a value of another type", "have a value of another type"),
     ExpressionProblem.OTHER: ("has another cause", "have other causes"),

@@ -122,8 +122,11 @@ async def test_another_map_or_expression_is_another_plan_to_approve(listed):
     ("migrations", "refusal"),
     [
         (None, "version 1 (id 1) of topic source may not be convertible to the schema of topic target: Order.id"),
-        ([{"fromId": 9, "cel": "value"}], "migrations[0] names no version"),
-        ([{"fromId": 1, "cel": "value"}, {"fromVersion": 1, "cel": "value"}], "migrations[1] names the same version"),
+        ([{"fromId": 9, "cel": "value"}], "migrations[0] doesn't match any version"),
+        (
+            [{"fromId": 1, "cel": "value"}, {"fromVersion": 1, "cel": "value"}],
+            "migrations[1] refers to the same version",
+        ),
         ([{"fromId": 1, "cel": "{'id': cents}"}], "cents doesn't exist here"),
     ],
 )
@@ -297,7 +300,7 @@ async def test_the_expression_of_an_earlier_version_isnt_applied_to_all_values_w
     schema = {"format": "JSONSchema", "definition": "{}", "versions": [{"definition": '{"type": "object"}'}]}
     put_topic(listed, topicName="source", schema=schema)
     first, second = (MIGRATE | {"migrations": [{"fromVersion": number, "cel": "value"}]} for number in (1, 2))
-    assert "all values count as version 2" in await plan(listed, target=first)
+    assert "all values are treated as version 2" in await plan(listed, target=first)
     assert await plan(listed, target=second) == [(None, 3, "Expression")]
 
 

@@ -68,12 +68,12 @@ async def test_avro_without_a_schema_id_may_be_of_another_version(world, schema,
 
 async def test_a_registrys_answer_is_no_schema(world):
     pasted = {"format": "JSONSchema", "definition": '{"subject": "a", "id": 1, "schema": "{}"}'}
-    assert "answer of a schema registry" in find_schema_error(TopicSchema.model_validate(pasted))
+    assert "response of a schema registry" in find_schema_error(TopicSchema.model_validate(pasted))
     put_topic(world, schema=pasted)
     world.job.apply(validation={})
     await world.job.reconcile()
     assert world.job.phase == "Refused"
-    assert "answer of a schema registry" in message(world)
+    assert "response of a schema registry" in message(world)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ SOURCE, SWAPPED = make_protobuf("NEW = 1; PAID = 2;"), make_protobuf("PAID = 1; 
 @pytest.mark.parametrize(
     ("schema", "target", "reason"),
     [
-        (SWAPPED, {}, "NEW is 1 for the writer and 2 for the reader"),
+        (SWAPPED, {}, "NEW is 1 in the records, but 2 in the consumer's schema"),
         ({"format": "JSONSchema", "definition": "{}"}, {}, "it is Protobuf, not JSONSchema"),
         (SWAPPED, {"schema": "Keep"}, None),
         (SWAPPED, {"schema": "Migrate"}, None),

@@ -74,19 +74,19 @@ def test_protobuf_in_another_package_is_compared_by_its_fields():
     source = protobuf("Status status = 1; string email = 2;", None, OLD_STATUS)[0].text
     target = protobuf("Status status = 1; string note = 3;", None, NEW_STATUS, "shop.v2")[0].text
     assert describe(source, target) == {
-        "dropped_fields": ["Order.email (its bytes stay, as an unknown field)"],
+        "dropped_fields": ["Order.email (its bytes are kept as an unknown field)"],
         "defaulted_fields": ["Order.note"],
         "notes": [
-            "Order: the reader calls the message shop.v2.Order",
-            "Order.status keeps the name of its enum's value, not its number",
+            "Order: the consumer's schema renames the message to shop.v2.Order",
+            "Order.status is converted by the name of the enum value, so its number can change",
         ],
     }
-    assert describe(target, source)["notes"][0] == "Order.status: the reader's enum lacks UNSPECIFIED"
+    assert describe(target, source)["notes"][0] == "Order.status: the target's enum doesn't include UNSPECIFIED"
 
 
 def test_jsons_rules_name_undeclared_properties_and_added_defaults():
     lists = describe(json_schema(id={}, email={}), json_schema(["mail"], id={}, mail={"default": ""}, note={}))
-    assert lists["dropped_fields"] == ["value.email (it stays in the value, undeclared)"]
+    assert lists["dropped_fields"] == ["value.email (kept in the value as an undeclared field)"]
     assert lists["defaulted_fields"] == ["value.mail"]
 
 
@@ -155,7 +155,7 @@ def test_a_value_that_is_passed_on_is_compared_through_recursive_types_and_enums
     source = avro(status=symbols("NEW", "LOST"), next=["null", "Order"])
     lists = describe(source, avro(optional("note"), status=symbols("NEW"), next=["null", "Order"]), "value")
     assert lists["defaulted_fields"] == ["value.note"]
-    assert lists["notes"][0] == "value.status: the target's enum lacks LOST, so such records are invalid"
+    assert lists["notes"][0] == "value.status: the target's enum doesn't include LOST, so such records are invalid"
 
 
 def test_lists_that_dont_fit_are_cut_and_counted_without_crowding_out_short_ones():
