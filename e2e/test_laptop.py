@@ -51,7 +51,7 @@ def test_a_tenant_is_told_each_right_that_is_missing_and_then_reads(
     allow(space, name, "get,list", "users.sluice.dev")
     wait_for("postman has no Secret that you may read")
     allow(space, name, "get", "secrets")
-    wait_for("the right to get the MessagingCluster")
+    wait_for("permission to get the MessagingCluster")
     allow(solo.space, name, "get", "messagingclusters.sluice.dev")
     wait_for("verbs get and create on pods/portforward")
     allow(solo.space, name, "get,create", "pods/portforward")

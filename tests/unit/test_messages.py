@@ -4,6 +4,7 @@ import re
 from typing import Final
 
 from sluice.api.reasons import Reason
+from sluice.cli.dashboard.answers import _CONTROLS
 from sluice.plan.replay.progress import ReplayDecision, ReplayStep, describe_replay_failure
 from tests.support.messages import messages
 
@@ -43,3 +44,8 @@ def test_a_worker_that_names_a_way_on_is_not_contradicted_by_the_usual_one() -> 
         for one in advice
         if describe_replay_failure(ReplayDecision(ReplayStep.FAIL, Reason.WORKER_FAILED, one.text)) != one.text
     ] == []
+
+
+def test_each_phrase_that_the_dashboard_rewords_is_part_of_a_message() -> None:
+    texts = [message.text for message in messages() if not message.where.startswith("cli/dashboard/answers.py")]
+    assert [phrase for phrase in _CONTROLS if not any(phrase in text for text in texts)] == []

@@ -23,7 +23,7 @@ async def describe_archive(kube: Kube | None, place: TopicPlace | None, since_ms
     for archive in archives:
         if may_have_records(archive, place.name, labels, since_ms):
             return [
-                f"{archive.key} may still have records that Kafka has deleted: archive read shows them, and replay"
-                f" create --archive {archive.name} selects and copies them"
+                f"{archive.key} may still contain records that Kafka has deleted. You can see them with archive read, "
+                f"or copy them with replay create --archive {archive.name}"
             ]
     return []

@@ -34,7 +34,8 @@ def parse_connection(text: str, *, read_file: Callable[[str], str] | None = None
         servers = tuple(with_port(server.strip()) for server in config["bootstrap.servers"].split(","))
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise ValueError(
-            "the configuration isn't JSON with bootstrap.servers, as a User's librdkafka.json is"
+            "the configuration must be a JSON object with bootstrap.servers, like the librdkafka.json file in a "
+            "User's Secret"
         ) from error
     for server in servers:
         split_address(server)
@@ -44,7 +45,9 @@ def parse_connection(text: str, *, read_file: Callable[[str], str] | None = None
     if protocol.startswith("SASL") and mechanism not in _MECHANISMS:
         raise ValueError(f"sasl.mechanism is {mechanism or 'missing'}: set one of {', '.join(_MECHANISMS)}")
     if unusable := [key for key in _UNUSABLE if config.get(key)]:
-        raise ValueError(f"this command can't use {unusable[0]}: give it certificate and key as unencrypted PEM")
+        raise ValueError(
+            f"this command can't use {unusable[0]}: provide the certificate and the key as unencrypted PEM"
+        )
 
     def read_pem(what: str) -> str | None:
         inline: str | None = config.get(f"ssl.{what}.pem")

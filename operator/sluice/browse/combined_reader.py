@@ -82,7 +82,9 @@ class CombinedReader:
         self._asked |= dict.fromkeys(answers)
         for session, error in errors.items():
             if not is_denied(error):
-                self.failures.append(f"the part of {session.identity} is missing: {session.describe_error(error)}")
+                self.failures.append(
+                    f"the data that only {session.identity} can see is missing: {session.describe_error(error)}"
+                )
         return {session: answers[session] for session in shares if session in answers}
 
     def note_denial(self, right: KafkaRight, effect: str) -> None:
@@ -109,7 +111,7 @@ class CombinedReader:
             return None
         cause, advice = await self._describe_denial(right, [])
         obstacles = await self._list_obstacles([right])
-        return ". ".join([cause, advice or "Add that right to the ACLs of a User", *obstacles])
+        return ". ".join([cause, advice or "Add that permission to the ACLs of a User", *obstacles])
 
     async def list_notes(self) -> list[str]:
         """A note for each missing right, and the remedy once. There is none if nothing is missing."""

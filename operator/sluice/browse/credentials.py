@@ -45,11 +45,11 @@ async def read_credentials(kube: Kube, user: Key, cluster: Key | None = None) ->
     body = await _get_permitted(kube, API_VERSION, user)
     if body is None:
         raise BrowseError(
-            f"{user} doesn't exist: name another one (kubectl get users.sluice.dev -A lists them), as NAMESPACE/NAME"
-            " if it is in another namespace"
+            f"{user} doesn't exist: specify another User (kubectl get users.sluice.dev -A lists them). Use "
+            "NAMESPACE/NAME if it is in another namespace"
         )
     if cluster not in (None, own := next(clusters_of(body))):
-        raise BrowseError(f"{user} belongs to {own}: name a User of {cluster}")
+        raise BrowseError(f"{user} belongs to {own}: specify a User of {cluster}")
     return await read_user_secret(kube, body)
 
 
@@ -99,8 +99,8 @@ async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
     data = decode_secret(secret)
     if secret is None or not is_secret_of_user(secret, user.namespace, user.name) or CONFIG_KEY not in data:
         raise NoUserError(
-            f"{user} has no Secret with {CONFIG_KEY} yet: kubectl describe user.sluice.dev {user.name}"
-            f" -n {user.namespace} says why"
+            f"{user} has no Secret with {CONFIG_KEY} yet. To see why, run kubectl describe user.sluice.dev "
+            f"{user.name} -n {user.namespace}"
         )
     try:
         settings = parse_connection(data[CONFIG_KEY])
@@ -109,8 +109,9 @@ async def read_user_secret(kube: Kube, body: Body) -> UserCredentials:
     if settings.sasl_mechanism in TOKEN_MECHANISMS:
         # Whoever writes that Secret mustn't choose which file or identity of this machine is sent where.
         raise NoUserError(
-            f"{user} logs in by token: name a User with a certificate or password. For commands with --config, you can"
-            f" also save {CONFIG_KEY} of its Secret, and add sasl.oauthbearer.token.endpoint.url"
+            f"{user} authenticates with a token: specify a User that has a certificate or a password. If the command "
+            f"accepts --config, you can also save {CONFIG_KEY} from the User's Secret to a file, and add "
+            "sasl.oauthbearer.token.endpoint.url"
         )
     return UserCredentials(user, next(clusters_of(body)), name, settings, body)
 
@@ -121,4 +122,6 @@ async def _get_permitted(kube: Kube, version: str, key: Key) -> Body | None:
     except ForbiddenError as error:
         if error.code == 401:
             raise
-        raise NoUserError(f"you may not read {key}: ask for the right to get it, or name another User") from error
+        raise NoUserError(
+            f"you don't have permission to read {key}: request access to it, or specify another User"
+        ) from error

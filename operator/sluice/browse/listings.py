@@ -65,7 +65,9 @@ async def describe_topic(
         if row.in_kafka is None and sources.kafka is not None:
             raise BrowseError(f"topic {name} can't be shown: {await sources.explain_absence()}")
         cause = "Kafka has no such topic" if row.in_kafka is False else await sources.explain_absence()
-        raise BrowseError(f"topic {name} has no Topic, and {cause}. kubectl sluice topic list shows the topics")
+        raise BrowseError(
+            f"topic {name} has no Topic object, and {cause}. To see the topics, run kubectl sluice topic list"
+        )
     settings = await _read_settings(sources, name) if row.in_kafka else None
     readers = await read_group_rows(sources, await sources.list_objects("ConsumerGroup"), name)
     groups = tuple(group for group in readers if not group.internal)
@@ -107,9 +109,9 @@ async def describe_group(sources: ListingSources, name: str, body: Body | None) 
         if facts.memberships.get(name, DEAD) == DEAD:
             cause = "Kafka has no such group" if name in facts.memberships else await sources.explain_absence()
             raise BrowseError(
-                f"you can see no ConsumerGroup for group {name}, and {cause}. kubectl sluice group list shows the"
-                " groups. Name the namespace with -n, also for an id with a slash, or have kubectl sluice import"
-                " CLUSTER write an object for the group"
+                f"no ConsumerGroup object was found for group {name}, and {cause}. To see the groups, run kubectl "
+                "sluice group list. Specify the namespace with -n, even if the group ID contains a slash, or "
+                "generate an object for the group with kubectl sluice import CLUSTER"
             )
         sources.note_missing_objects("ConsumerGroup")
         if kafka is not None:  # only a ConsumerGroup would tell of offsets that Kafka hides
@@ -191,7 +193,7 @@ async def _read_access(sources: ListingSources, topic: str) -> tuple[TopicAccess
         logins = [name, *user.status.principals]
         users |= {principal(login.removeprefix("User:")): f"{user.namespace}/{user.name}" for login in logins}
         declared |= desired_acls(user.spec, name)
-    effect = "readers and writers are taken from the Users' specs instead of Kafka's ACLs"
+    effect = "the list of consumers and producers comes from the Users' specs instead of Kafka's ACLs"
     if (kafka := sources.kafka) is None:
         sources.notes.append(effect)
     else:

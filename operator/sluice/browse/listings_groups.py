@@ -177,7 +177,7 @@ async def _read_next_records(
     denied -= {place.topic for place, _ in facts.batches}
     counted_here = {at for name in groups.keys() - facts.share_lags for at in facts.committed.get(name, {}).items()}
     facts.unread = {at for at in near & counted_here - facts.batches.keys() if at[1] > 0}  # offset 0 is no marker
-    doubt = f"at most {MARKS_PASSED} offsets follow, which may all be commit markers"
+    doubt = f"at most {MARKS_PASSED} offsets remain, and they may all be transaction markers rather than records"
     if places := sorted({place for place, _ in facts.unread if place.topic in denied}):
         lacking = KafkaRight("Read", "Topic", tuple(sorted({place.topic for place in places})))
         sources.note_denial(lacking, f"the lag in {name_items('partition', [*map(str, places)])} is unknown: {doubt}")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sluice.kube.client import Kube
 
 View = TypeVar("View", bound=SourcedView)
-OBJECTS_ALONE: Final = ", so this view has only what Kubernetes knows"
+OBJECTS_ALONE: Final = ", so only the information in Kubernetes is shown"
 
 
 class ListingSources:
@@ -43,7 +43,7 @@ class ListingSources:
         """For each kind that the person may not list everywhere, the namespaces that are missing."""
         self._missed: list[str] = []
         if session is None:
-            self.notes.append(f"Kafka wasn't asked{OBJECTS_ALONE}")
+            self.notes.append(f"Kafka wasn't queried{OBJECTS_ALONE}")
 
     async def list_objects(self, kind: str, *, needed: bool = False) -> dict[str, Body]:
         """The cluster's objects of a kind, by their names in Kafka.
@@ -145,7 +145,7 @@ class ListingSources:
         for session, described in reversed((await kafka.ask(right, names, describe, preferred)).items()):
             topics.add(described)
             self._describers |= dict.fromkeys(described.found, session)
-        unanswered = KafkaError("Kafka didn't answer the User that was asked")
+        unanswered = KafkaError("Kafka didn't respond to the request of the chosen User")
         errors = {name: topics.errors.get(name, unanswered) for name in {*(names or ()), *topics.errors} - answered}
         self.note_errors("partitions and offsets", "Topic", errors)
         return ResultsByKey(topics.found, errors)
@@ -176,7 +176,7 @@ class ListingSources:
         notes = [*self.notes, *(await kafka.list_notes() if kafka else ())]
         for where in dict.fromkeys(self._unlisted[kind] for kind in self._missed):
             kinds = " or ".join(f"{kind}s" for kind in self._missed if self._unlisted[kind] == where)
-            notes.append(f"you may not list the {kinds} of {where}, so these objects are missing")
+            notes.append(f"you don't have permission to list the {kinds} of {where}, so these objects aren't shown")
         return replace(
             view,
             cluster=None if self._cluster is None else f"{self._cluster.namespace}/{self._cluster.name}",

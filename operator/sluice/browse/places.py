@@ -77,12 +77,16 @@ async def locate_cluster(kube: Kube, namespace: str, cluster: str | None) -> Key
     if len(fitting) > 1:
         raise BrowseError(f"namespace {namespace} uses {_name_clusters(fitting)}: choose one with --cluster")
     others = [key_of(body) for body in await _list_permitted(kube, _CLUSTER, None)] or known
-    cause = f"{named} doesn't exist" if named else f"you can see no {_CLUSTER} that namespace {namespace} has or uses"
+    cause = (
+        f"{named} doesn't exist"
+        if named
+        else (f"no {_CLUSTER} was found that is in namespace {namespace} or is used by its objects")
+    )
     with suppress(ForbiddenError):
         if named is None and await kube.get("v1", "Namespace", None, namespace) is None:
             cause = f"namespace {namespace} doesn't exist"
     choice = f" ({_name_clusters(others)})" if others else ""
-    raise BrowseError(f"{cause}: name another namespace with -n, or a cluster with --cluster NAMESPACE/NAME{choice}")
+    raise BrowseError(f"{cause}: specify another namespace with -n, or a cluster with --cluster NAMESPACE/NAME{choice}")
 
 
 async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | None) -> TopicPlace:
@@ -139,8 +143,8 @@ async def require_same_kafka(kube: Kube, session: KafkaSession, cluster: Key) ->
         wanted = ((await kube.get(API_VERSION, *cluster) or {}).get("status") or {}).get("clusterId")
         if wanted and wanted != (found := (await session.admin.describe_cluster()).cluster_id):
             raise BrowseError(
-                f"{session.identity} connects to another Kafka (id {found}) than that of {cluster} (id {wanted}):"
-                " correct --config or --cluster"
+                f"{session.identity} connects to Kafka cluster {found}, but {cluster} refers to Kafka cluster "
+                f"{wanted}: correct --config or --cluster"
             )
 
 

@@ -36,7 +36,7 @@ _TOO_LARGE: Final = ("MESSAGE_TOO_LARGE", "MESSAGE_SIZE_TOO_LARGE", "RECORD_LIST
 _REMEDIES: Final = {
     **dict.fromkeys(_TOO_LARGE, "Shorten the record, or raise max.message.bytes of the topic"),
     "INVALID_RECORD": "A compacted topic needs keys: set --key or --key-separator",
-    "INVALID_TIMESTAMP": "Remove time and timestamp from the line",
+    "INVALID_TIMESTAMP": "Remove the time and timestamp fields from the line",
 }
 """Refusals of one record, which leave its whole batch unwritten."""
 _LOST_ORDER: Final = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH")
@@ -109,8 +109,11 @@ class RecordProducer:
             except ValueError as error:
                 raise InputLineError(record.line, error) from None
         if record.partition >= self._count:
-            has = f"topic {self._topic.name} has {format_count(self._count, 'partition')}, from 0 on"
-            raise InputLineError(record.line, f"{has}: choose another than {record.partition}, or set none")
+            has = f"topic {self._topic.name} has {format_count(self._count, 'partition')}, numbered from 0"
+            raise InputLineError(
+                record.line,
+                f"{has}: partition {record.partition} doesn't exist, so choose another one or omit the partition",
+            )
         self.misplaced += record.key is not None and self.placer.find(record.key) not in (None, record.partition)
         return record.partition
 
@@ -129,14 +132,18 @@ class RecordProducer:
                 for error in sorted(filter(None, sent), key=lambda failure: not isinstance(failure, InputLineError)):
                     raise error
             except DeniedError as error:
-                raise BrowseError(f"topic {self._topic.name} was deleted, or may no longer be written to") from error
+                raise BrowseError(
+                    f"topic {self._topic.name} was deleted, or the User is no longer allowed to write to it"
+                ) from error
             except (KafkaError, DoubtError) as error:
                 if progress != self.acknowledged:
                     progress, since = self.acknowledged, time.monotonic()
                 if isinstance(error, KafkaRefusedError):
                     raise
                 if time.monotonic() - since > PATIENCE_SECONDS or getattr(error, "code", None) in _LOST_ORDER:
-                    raise BrowseError(f"{error} (kubectl sluice status shows whether the brokers run)") from error
+                    raise BrowseError(
+                        f"{error} (kubectl sluice status shows whether the brokers are running)"
+                    ) from error
                 await self.aclose()
                 await asyncio.sleep(_PAUSE_SECONDS)
 

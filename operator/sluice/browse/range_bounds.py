@@ -101,14 +101,15 @@ async def narrow_range(
     for flag, text, other in (("--from", typed[0], last), ("--to", typed[1], first)):
         if bounds.parse_bare_number(text) is not None and ("ago" in other or "time" in other):
             found = found.with_note(
-                f"{flag} {text} is an offset, and the range's other end is a time. For an age, add its unit: {text}h"
+                f"{flag} {text} is treated as an offset, although the other end of the range is a time. If you meant "
+                f"a time in the past, add a unit: {text}h"
             )
     if undated:
         found = found.with_note(warn_of_undated_range(_name_partitions(undated)))
     if unread:
         found = found.with_note(
-            "as in a replay, reading ends where records are an hour later than the range: --read-to-end also finds"
-            " records that came later than that"
+            "the search read one hour of timestamps past the end of the range, to catch late records. To find "
+            "records that arrived even later, use --read-to-end"
         )
     return found
 
@@ -141,7 +142,7 @@ async def _find_snapshots(session: KafkaSession, chosen: Range, namespace: str |
     if not (named := planned.range_snapshots(chosen)):
         return {}
     if namespace is None:
-        raise BrowseError("a snapshot belongs to a namespace: name it with -n")
+        raise BrowseError("a snapshot belongs to a namespace: specify the namespace with -n")
     from sluice.journal import group_snapshots, ledger
     from sluice.journal.rewind_ledger import RewindLedger
     from sluice.journal.snapshot_lookup import look_up_snapshots

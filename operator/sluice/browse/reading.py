@@ -88,7 +88,7 @@ class _Retries:
             if not self._connected and isinstance(error, KafkaUnreachableError):
                 raise BrowseError(self._session.describe_error(error)) from error
             if time.monotonic() - self.failing_since > PATIENCE_SECONDS:
-                advice = "kubectl sluice status shows whether the brokers run"
+                advice = "kubectl sluice status shows whether the brokers are running"
                 raise BrowseError(f"topic {self._topic} can't be read: {error}. {advice}") from error
             await asyncio.sleep(_PAUSE_SECONDS)
         except MissingRightError as error:
@@ -123,7 +123,7 @@ async def resolve_range(
             count = brokers.sizes[topic]
             if missing := sorted(set(partitions or ()) - set(range(count))):
                 has = format_count(count, "partition")
-                raise BrowseError(f"topic {topic} has {has}, from 0 on, so there is no partition {missing[0]}")
+                raise BrowseError(f"topic {topic} has {has}, numbered from 0, so there is no partition {missing[0]}")
             places = [TopicPartition(topic, number) for number in sorted(set(partitions or range(count)))]
             earliest = await list_offsets(brokers, places, EARLIEST)
             latest = await list_offsets(brokers, places, LATEST, stable=False)
@@ -138,7 +138,7 @@ async def resolve_range(
             ends = {span.partition: span.end for span in found.spans}
             if pinned := [str(p.partition) for p in places if ends[p.partition] == stable[p].offset < latest[p].offset]:
                 open_in = f"a transaction is open in {name_items('partition', pinned)}"
-                note = f"{open_in}: records from its start on can't be read until it ends"
+                note = f"{open_in}: records after the start of that transaction can't be read until it finishes"
                 return replace(found, grows=True, pinned=True).with_note(note)
             return found
 
@@ -241,7 +241,8 @@ async def read_records(
         async for (number, start, end), batches, deleted in parts:
             if deleted and on_deleted is None:
                 raise BrowseError(
-                    f"Kafka deleted offsets {start} to {end - 1} of {topic}/{number} meanwhile: try again"
+                    f"Kafka deleted offsets {start} to {end - 1} of {topic}/{number} while they were being read: try "
+                    "again"
                 )
             if deleted and on_deleted is not None:
                 on_deleted(PartitionSpan(number, start, end))

@@ -104,9 +104,9 @@ class PodRoute:
         except KubeError as error:
             if error.code == 403:
                 raise NoRouteError(
-                    f"you may not use port-forward to pod {namespace}/{pod}. Ask for the verbs get and create on"
-                    f" pods/portforward in namespace {namespace}, or use a User whose spec.listener can be reached"
-                    " from here"
+                    f"you don't have permission to port-forward to pod {namespace}/{pod}. Ask for the verbs get and "
+                    f"create on pods/portforward in namespace {namespace}, or use a User whose spec.listener can be "
+                    "reached from here"
                 ) from error
             self._last_break = self._last_break or "the pod can't be reached"
             why = f"it doesn't exist now. {_RESTARTING}" if isinstance(error, NotFoundError) else error
@@ -145,9 +145,9 @@ class PodRoute:
             if error.code == 401:
                 raise
             raise NoRouteError(
-                "a port-forward needs the names of the brokers' pods. If Sluice runs the cluster, ask for the right to"
-                " get the MessagingCluster, and for the verbs get and create on pods/portforward in namespace"
-                f" {self._cluster.namespace}. Otherwise run the command where the brokers can be reached"
+                "a port-forward needs the names of the brokers' pods. If Sluice runs the cluster, ask for permission "
+                "to get the MessagingCluster, and for the verbs get and create on pods/portforward in namespace "
+                f"{self._cluster.namespace}. Otherwise run the command where the brokers can be reached"
             ) from error
         except LookupError as error:
             raise NoRouteError(error.args[0]) from error

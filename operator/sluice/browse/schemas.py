@@ -58,7 +58,7 @@ async def _add_registered_versions(
     fitting = [version for version in versions if version.text.format == spec.format]
     versions = await asyncio.to_thread(lambda: [apply_options(version, spec) for version in fitting])
     current = next((version for version in versions if version.id == current_id), versions[-1] if versions else None)
-    known = "only the Topic's present version is known" if current else "the Topic's schema isn't known"
+    known = "only the current version of the Topic's schema is known" if current else "the Topic's schema isn't known"
     notes = (f"{problem}. So {known}",) if problem else () if current else ("The Topic's subject has no version yet",)
     key = keys and _make_schema(Schema(keys[-1].text.format, "", Framing.CONFLUENT), keys[-1], keys)
     return RecordSchemas(_make_schema(own, current, versions) if current else None, key or None, notes)
@@ -77,7 +77,10 @@ async def _read_subjects(
     with suppress(ForbiddenError):
         cluster = await kube.get(API_VERSION, *place.cluster)
     if not (registry := (cluster or {}).get("spec", {}).get("schemaRegistry")):
-        raise RegistryError(f"isn't known, because {place.cluster} names none, or you may not read that object")
+        raise RegistryError(
+            f"isn't known, because {place.cluster} doesn't specify one, or you don't have permission to read that "
+            "object"
+        )
     if registry.get("secretName"):
         raise RegistryError("needs a Secret that only the operator uses")
     async with connect_by_http(RegistryAccess(registry["url"])) as send:

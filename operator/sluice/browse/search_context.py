@@ -65,7 +65,9 @@ class SearchContext:
                     )
                     notes += describe_sample(selection, [decoder.decode(record) for record in sample])
             except (BrowseError, KafkaError, DoubtError, ReplayError) as error:
-                notes.append(f"the search is finished, but a look at the topic's other records failed: {error}")
+                notes.append(
+                    f"the search has finished, but Sluice couldn't read sample records to suggest corrections: {error}"
+                )
         if lacks_records and self.kube is not None:
             from sluice.browse.archive_note import describe_archive  # late: it loads the models of all kinds
 

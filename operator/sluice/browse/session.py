@@ -100,7 +100,7 @@ class KafkaSession:
             return self.expected_denial
         what, found, _ = error.message.partition(": Sluice's own user isn't authorized")
         if found and is_denied(error):
-            return f"{self.identity} lacks the right for this request ({what}). Add the right to its ACLs"
+            return f"{self.identity} doesn't have permission for this request ({what}). Add the permission to its ACLs"
         return error.message.replace("Sluice's own user", self.identity)
 
     async def close(self) -> None:

@@ -24,7 +24,7 @@ QUIET_SECONDS: Final = 10.0
 """An open transaction is reported when its partition has had no record for this long."""
 _POLL_SECONDS: Final = 0.25
 _RECORDS_AT_ONCE: Final = 20_000
-_AWAY: Final = "Kafka doesn't answer. Reading continues at the same offsets when it does"
+_AWAY: Final = "Kafka isn't responding. Reading will continue at the same offsets when it is available again"
 
 
 async def last_records(
@@ -100,10 +100,10 @@ async def follow_records(
         try:
             now = await resolve_range(session, topic, None, None, partitions)
             if now.topic_id != after.topic_id:
-                raise BrowseError(f"topic {topic} was deleted and created again: follow it again")
+                raise BrowseError(f"topic {topic} was deleted and created again: run the command again")
             for number, _, end in now.spans:
                 if end < positions.setdefault(number, 0):
-                    warn(f"partition {number} has lost its records from offset {end} on, and continues there")
+                    warn(f"partition {number} was truncated at offset {end}, so reading continues from that offset")
                     positions[number] = end
             spans = [PartitionSpan(n, positions[n], end) for n, _, end in now.spans if positions[n] < end]
             async with aclosing(read_spans(session, topic, after, spans, warn)) as parts:

@@ -106,9 +106,12 @@ async def _read_once(
     notes = [f"{name_items('partition', some, 'are')} left out: {why}" for why, some in counter.left_out.items()]
     newest = max((time for curve in curves.values() for _, time in curve.points), default=None)
     if newest == plan.LAST_MS:
-        notes.append(f"records dated after {format_ms(newest)} are counted at that time: timestamps are milliseconds")
+        notes.append(
+            f"records with timestamps after {format_ms(newest)} are counted at that time. Check that producers "
+            "set timestamps in milliseconds"
+        )
     elif newest is not None and not any(counts):
-        notes.append("the topic's records lie outside of this range: leave out --from and --to to see them")
+        notes.append("the topic's records are outside this range: leave out --from and --to to see them")
     notes = [*map(as_sentence, (*notes, *counter.notes, *sources.notes, *await kafka.list_notes()))]
     return TopicTimeline(topic, session.identity, edges, counts, method, complete, marks, notes)
 
@@ -154,14 +157,19 @@ class _OffsetCounter:
             elif number not in curves and (ends[number].offset or 0) > (starts[number].offset or 0):
                 self.left_out.setdefault("Kafka finds no record with a timestamp there", []).append(str(number))
         if written != ends and await self._is_pinned(written):
-            self.notes.append("records from the start of an open transaction on aren't counted until it ends")
+            self.notes.append(
+                "records after the start of an open transaction aren't counted until the transaction finishes"
+            )
         if not curves:
             return curves, edges, "lookup"
         try:
             if not (await self._is_misled(curves, edges, open_end=end_ms is None) or blind):
                 return curves, edges, "lookup"
         except KafkaRefusedError as error:
-            effect = "the bars are unchecked: records behind a commit marker or a later record may be drawn too late"
+            effect = (
+                "the bars couldn't be verified: records that follow a transaction marker or a newer record may "
+                "be shown later than their timestamps"
+            )
             if is_denied(error):
                 self._kafka.note_denial(KafkaRight("Read", "Topic", (self._topic,)), effect)
             else:
@@ -172,7 +180,10 @@ class _OffsetCounter:
         if not exact and curves and (start_ms, end_ms) != (None, None):  # now it is known where the range lies
             curves, _ = await self._trace_samples(curves, edges, guessed=True)
         source = "come from the records themselves" if exact else "are estimated from samples of the records"
-        self.notes.append(f"commit markers or timestamps out of order mislead lookups by time, so the bars {source}")
+        self.notes.append(
+            "Kafka's lookups by time are unreliable in this topic because of transaction markers or out-of-order "
+            f"timestamps, so the bars {source}"
+        )
         return curves, edges, "read" if exact else "sampled"
 
     async def _is_pinned(self, written: dict[int, OffsetAndTime]) -> bool:
@@ -239,7 +250,10 @@ class _OffsetCounter:
             plan.misplaced_share(curves[probe[0]], at, edges) for probe, at in zip(probes, samples, strict=True)
         )
         if 0 < worst < _MISLED:
-            self.notes.append(f"some timestamps are out of order: up to {worst:.0%} of a sample is drawn too late")
+            self.notes.append(
+                f"some timestamps are out of order: up to {worst:.0%} of the sampled records are shown later than "
+                "their timestamps"
+            )
         return worst >= _MISLED
 
     async def _trace_samples(self, curves: Curves, edges: range, *, guessed: bool) -> tuple[Curves, bool]:

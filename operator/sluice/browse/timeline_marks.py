@@ -60,7 +60,7 @@ class MarkSources:
         )
         await self._attempt("groups", self._find_hidden_groups())
         if self._kube is None or self._session.cluster is None:
-            self.notes.append("ReplayJobs aren't read, since no MessagingCluster is named: add --cluster")
+            self.notes.append("ReplayJobs aren't shown, because no MessagingCluster was specified: add --cluster")
         self.notes.sort()
 
     async def _attempt(self, what: str, reading: Awaitable[None]) -> None:
@@ -136,7 +136,8 @@ class MarkSources:
                 return
         if kind == "ReplayJob":
             self.notes.append(
-                f"you may not list the ReplayJobs of namespace {self._namespace}, so replays may be missing"
+                f"you don't have permission to list the ReplayJobs of namespace {self._namespace}, so replays may be "
+                "missing"
             )
 
     def place(self, placer: MarkPlacer) -> list[TimelineMark]:
@@ -155,7 +156,9 @@ class MarkSources:
             except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
                 damaged += 1
         if damaged:
-            self.notes.append(f"{format_count(damaged, 'damaged record')} of ledger or snapshots can't be shown")
+            self.notes.append(
+                f"{format_count(damaged, 'damaged record')} in the replay ledger or the snapshots can't be shown"
+            )
         marks += [mark for found in (*jobs.values(), *latest.values()) for mark in found]
         return marks + self._place_statuses(placer, {mark.name for mark in marks if mark.kind == "snapshot"})
 

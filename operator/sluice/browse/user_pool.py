@@ -67,7 +67,11 @@ class UserPool:
                 break
         if failures:
             raise failures[0]
-        obstacles = ["you may not list the Users there"] if directory.is_hidden else directory.list_obstacles(ranked)
+        obstacles = (
+            ["you don't have permission to list the Users there"]
+            if directory.is_hidden
+            else directory.list_obstacles(ranked)
+        )
         why = describe_missing_user(self._namespace, str(self._cluster), need, obstacles)
         typo = need.topic and await describe_similar_topics(self._kube, self._namespace, self._cluster, need.topic)
         raise NoUserError(f"{typo} Otherwise, {why}" if typo else why)
@@ -78,8 +82,8 @@ class UserPool:
         self._first = credentials.user.name
         session = await self._open_session(credentials)
         if need.topic is not None and not cover_need(self.named, need).certain:
-            advice = await self.recommend(need.right) or "Add that right to its ACLs"
-            session.expected_denial = f"{session.identity} lacks the right {need.right}. {advice}"
+            advice = await self.recommend(need.right) or "Add that permission to its ACLs"
+            session.expected_denial = f"{session.identity} is missing the permission {need.right}. {advice}"
         return session
 
     async def share_out(
@@ -150,7 +154,7 @@ class UserPool:
         """Advice that names a usable User with a right that the named User lacks; None if there is no such User."""
         directory = await self._read_directory()
         if self._open[self._first].session.user == Key("User", self._namespace, self._first):
-            directory.obstacles[self._first] = f"{self._first} lacks the right"
+            directory.obstacles[self._first] = f"{self._first} is missing the permission"
         return recommend_users(self._namespace, (await directory.combine(right)).users, right)
 
     async def list_obstacles(self, right: KafkaRight) -> list[str]:

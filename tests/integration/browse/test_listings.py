@@ -103,12 +103,13 @@ async def test_what_rights_hide_is_unknown_and_not_missing(here: World, guarded:
         ]
         assert not topics.complete
         assert any(
-            f"User {own}/viewer lacks the right Describe on topic {own}.closed," in note for note in topics.notes
+            f"User {own}/viewer is missing the permission Describe on topic {own}.closed," in note
+            for note in topics.notes
         )
 
         details = await listings.describe_topic(*where, f"{own}.open")
         assert (details.settings, [group.lag for group in details.groups]) == (None, [None])
-        with pytest.raises(BrowseError, match="lacks the right"):
+        with pytest.raises(BrowseError, match="is missing the permission"):
             await listings.describe_group(ListingSources(*where), own, None)
 
 
@@ -131,7 +132,7 @@ async def test_a_user_who_cant_tell_a_marker_from_a_record_sees_no_lag(here: Wor
             ("Dead", None, 0),
         ]
         assert not listing.complete
-        assert any(f"lacks the right Read on topic {own}," in note for note in listing.notes)
+        assert any(f"is missing the permission Read on topic {own}," in note for note in listing.notes)
 
         body = await here.kube.get(API_VERSION, "ConsumerGroup", own, "new")
         report = (await listings.describe_group(ListingSources(*where), f"{own}.new", body)).lag_report
@@ -189,7 +190,7 @@ async def test_a_colleagues_user_takes_nothing_off_the_screen(here: World, guard
     assert (code, billing in out, "note:" in err) == (0, True, False), err
     for words in (("group", "show", billing), ("topic", "tail", orders)):
         code, _, err = await run_command(here, *words, "--user", "shipping")
-        assert (code, f"User {own}/app has that right" in err, "AUTHORIZATION" in err) == (1, True, False), err
+        assert (code, f"User {own}/app has that permission" in err, "AUTHORIZATION" in err) == (1, True, False), err
 
 
 async def test_a_kafka_that_cant_be_asked_leaves_the_objects(here: World, guarded: KafkaCluster) -> None:

@@ -85,7 +85,7 @@ async def searched(broker: KafkaCluster, tmp_path: Path) -> AsyncIterator[Search
 async def test_exit_codes_and_the_last_line_tell_how_much_was_read(searched: Searched) -> None:
     found = await searched.search("--key", "key-7")
     assert (found.exit_code, len(found.stdout.splitlines())) == (0, 2)
-    assert "and newer matches that Kafka has by then, fill in NAME, CLUSTER and TARGET" in found.stderr
+    assert "and any newer matches that arrive before then, fill in NAME, CLUSTER and TARGET" in found.stderr
     assert found.stderr.endswith("found 2 records; read 200 of 200 offsets in the range (100%)\n")
 
     nothing = await searched.search("--text", "key-7", "--count")  # keys have it, and values don't
@@ -94,7 +94,7 @@ async def test_exit_codes_and_the_last_line_tell_how_much_was_read(searched: Sea
 
     limited = await searched.search("--limit", "15", "--to", "100")
     assert (limited.exit_code, len(limited.stdout.splitlines())) == (3, 15)
-    assert "to replay all matches of the range, fill in" in limited.stderr
+    assert "to replay all matches in the range, fill in" in limited.stderr
     assert limited.stderr.endswith("found 15 records; read 15 of 200 offsets in the range (7%)\n")
     assert (await searched.search("--limit", "200", "--count")).exit_code == 0
 
@@ -116,7 +116,7 @@ async def test_a_search_that_finds_nothing_says_what_the_topic_has(searched: Sea
     assert late.exit_code == 1
     assert "has records from 2013-02-01T00:00:00Z to 2013-02-01T01:39:00Z, at offsets 0 to 99" in late.stderr
     assert "Did you mean key-77?" in (await searched.search("--key", "KEY-77")).stderr
-    assert "--from 9 is an offset" in (await searched.search("--from", "9", "--to", "5h", "--count")).stderr
+    assert "--from 9 is treated as an offset" in (await searched.search("--from", "9", "--to", "5h", "--count")).stderr
 
     admin, topic = searched.session.admin, searched.topic
     assert not await admin.trim({searched.place(0): 35, searched.place(1): 35}, await admin.describe_topics([topic]))

@@ -124,7 +124,7 @@ async def test_a_tombstone_for_a_binary_key_goes_to_the_record_that_librdkafka_h
     lines = b'{"key": "0000000000000011", "keyForm": "hex", "value": null}\n{"key": "18", "value": null}'
     code, _, said = await run("produce", topic, "--input", "json", given=lines)
     assert code == 1
-    assert "line 2: the key is text, and the topic's keys are bytes" in said
+    assert "line 2: the key is text, but the topic's keys are binary" in said
     assert "placed by CRC32, which fits 40 of 40 keys" in said
     record, tombstone = (one for one in read_all(config, topic, 6) if one[3] == (17).to_bytes(8))
     assert (tombstone[0], tombstone[4]) == (record[0], None)
@@ -249,7 +249,7 @@ async def test_following_says_once_that_kafka_is_away_and_goes_on(config, sessio
             write(Producer(config), topic, (0, 1, "meanwhile"))
             session.settings = settings
             assert [one.value for one in await coming] == [b"meanwhile"]
-    assert said == ["Kafka doesn't answer. Reading continues at the same offsets when it does"]
+    assert said == ["Kafka isn't responding. Reading will continue at the same offsets when it is available again"]
 
 
 async def test_a_closed_pipe_ends_tail_quietly(config, create_topic, start):

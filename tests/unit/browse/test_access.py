@@ -123,10 +123,10 @@ async def test_a_tenant_finds_the_cluster_that_it_uses(kube: Any, named: str | N
 
 
 async def test_no_cluster_or_several_are_refused_with_the_choice(kube: Any) -> None:
-    with pytest.raises(BrowseError, match=r"namespace shop doesn't exist: name another.*\(kafka/demo\)"):
+    with pytest.raises(BrowseError, match=r"namespace shop doesn't exist: specify another.*\(kafka/demo\)"):
         await locate_cluster(kube, "shop", None)
     kube.add("Namespace", "/shop")
-    with pytest.raises(BrowseError, match=r"no MessagingCluster that namespace shop.*\(kafka/demo\)"):
+    with pytest.raises(BrowseError, match=r"no MessagingCluster was found that is in namespace shop.*\(kafka/demo\)"):
         await locate_cluster(kube, "shop", None)
     with pytest.raises(BrowseError, match="MessagingCluster shop/typo doesn't exist"):
         await locate_cluster(kube, "shop", "typo")
@@ -187,7 +187,7 @@ async def test_a_long_session_follows_its_secret(
         kube.away, kube.forbidden = False, {"reader-kafka"}
         await kube.wait_for_reads()
         for use in ("settings", "admin"):
-            with pytest.raises(KafkaRefusedError, match="you may not read Secret shop/reader-kafka"):
+            with pytest.raises(KafkaRefusedError, match="you don't have permission to read Secret shop/reader-kafka"):
                 getattr(session, use)
 
         kube.forbidden = set()
@@ -224,8 +224,8 @@ async def test_only_ready_users_whose_own_secret_the_person_may_read_are_usable(
 @pytest.mark.parametrize(
     ("user", "said"),
     [
-        ("hidden", "you may not read Secret shop/hidden-kafka"),
-        ("pod", "logs in by token.*--config"),
+        ("hidden", "you don't have permission to read Secret shop/hidden-kafka"),
+        ("pod", "authenticates with a token.*--config"),
         ("legacy", "credentials that Sluice doesn't know.*--config"),
         ("elsewhere", "belongs to MessagingCluster kafka/other"),
         ("typo", "User shop/typo doesn't exist"),
@@ -313,7 +313,7 @@ async def test_a_file_of_another_kafka_is_not_used_with_the_clusters_objects(kub
     kube.bodies[0]["status"] = {"clusterId": "production"}
     await require_same_kafka(kube, session, DEMO)
     kube.bodies[0]["status"] = {"clusterId": "staging"}
-    with pytest.raises(BrowseError, match=r"another Kafka \(id production\).*correct --config or --cluster"):
+    with pytest.raises(BrowseError, match=r"Kafka cluster production.*correct --config or --cluster"):
         await require_same_kafka(kube, session, DEMO)
 
 
@@ -336,6 +336,6 @@ asyncio.run(main())
 )
 async def test_a_mistyped_topic_is_not_taken_for_a_missing_right(kube: Any, typed: str, is_typo: bool) -> None:
     kube.add("Topic", "shop/orders", topicName="shop.orders", partitions=1)
-    with pytest.raises(NoUserError, match="you can use no User") as refusal:
+    with pytest.raises(NoUserError, match="has no User") as refusal:
         await identify(kube, KafkaNeed(KafkaAction.READ, typed))
     assert ("did you mean shop.orders?" in str(refusal.value)) == is_typo

@@ -46,6 +46,6 @@ async def test_a_registry_with_a_secret_is_not_asked_and_the_topics_own_version_
         own, none = await find(secured, FOLLOW | {"definition": '"long"'}, status), await find(secured, FOLLOW, status)
     assert not registry.requests
     assert RecordDecoder(own).decode(RawRecord(0, 0, 0, None, b"\0\0\0\0\4\6")).value.data == 3
-    assert "only the Topic's present version is known" in own.notes[0]
+    assert "only the current version of the Topic's schema is known" in own.notes[0]
     assert none.value is None
     assert "the Topic's schema isn't known" in none.notes[0]

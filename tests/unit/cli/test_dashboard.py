@@ -228,11 +228,11 @@ async def test_nothing_is_started_but_the_manifest_on_the_screen(ask, objects, c
 def test_shared_messages_name_the_pages_controls_and_leave_commands_alone():
     notes = [
         describe_missing_user("shop", "demo", KafkaNeed(KafkaAction.READ, "a--to"), []),
-        "the records lie outside of this range: leave out --from and --to to see them",
+        "the records are outside this range: leave out --from and --to to see them",
         "--read-to-end also finds records; kubectl sluice status -n shop --topic x",
     ]
     user, outside, late = json.loads(encode_answer({"notes": notes}))["notes"]
-    assert re.search(r"topic a--to\..* or name one in the menu User$", user)
+    assert re.search(r"topic a--to\..* or specify one in the menu User$", user)
     assert outside.endswith("range: press All to see them")
     assert late == '"Read to end" also finds records; kubectl sluice status -n shop --topic x'
 
@@ -325,10 +325,13 @@ async def test_what_the_person_may_not_list_is_noted_or_refused(ask, objects):
     await start(ask, COPY)
     objects.forbidden = {None, "Namespace", "MessagingCluster"}
     listed = json.loads((await ask("/api/replays?namespace=shop"))[1])
-    assert (len(listed["replays"]), listed["notes"]) == (1, ["you may not list the ReplayJobs of other namespaces"])
+    assert (len(listed["replays"]), listed["notes"]) == (
+        1,
+        ["you don't have permission to list the ReplayJobs of other namespaces"],
+    )
     assert json.loads((await ask("/api/scope"))[1])["namespaces"] is None
     overview = json.loads((await ask("/api/overview?namespace=shop"))[1])
-    assert "you may not read MessagingCluster shop/demo" in overview["notes"]
+    assert "you don't have permission to read MessagingCluster shop/demo" in overview["notes"]
     objects.forbidden = {"ReplayJob"}
     assert (await ask("/api/replays?namespace=shop"))[:2] == (403, "ReplayJob is forbidden")
 
@@ -373,7 +376,7 @@ async def test_a_search_says_that_text_which_is_copied_from_the_page_may_not_be_
     monkeypatch.setattr(kafka_routes, "search_topic", find_one)
     lines = (await ask("/api/search", COPY | {"text": '"carrier": "UA"'}))[1].splitlines()
     (note,) = json.loads(lines[0])["notes"]
-    assert re.fullmatch('"Value contains" compares bytes.*: an expression finds all', note)
+    assert re.fullmatch('"Value contains" compares bytes.*: an expression finds all such records', note)
 
 
 async def test_a_search_takes_a_binary_key_as_it_is_shown_and_says_what_it_saw_instead(ask, objects, monkeypatch):
@@ -518,7 +521,7 @@ def test_the_summary_for_an_approver_has_every_condition_and_change():
         ("Header retry", "is absent"),
         ("Header id", "is present"),
         ("Expression", "value.amount > 0"),
-        ("If it can't be evaluated", "the record is taken"),
+        ("If it can't be evaluated", "the record is included"),
         ("Of each key", "only the last selected record"),
         ("Left out", "records that a replay has written"),
         ("Order", "old values may follow newer ones of the same key in the target"),
@@ -611,7 +614,10 @@ async def test_a_failed_replay_has_its_newest_events_and_its_runbook_or_says_why
     assert (events[0]["uid"], len(events), shown["notes"][0][:27]) == ("e51", 50, "2 older Events are left out")
     objects.forbidden = {"Event"}
     shown = json.loads((await ask(path))[1])
-    assert (shown["events"], shown["notes"]) == (None, ["you may not list the Events of namespace shop"])
+    assert (shown["events"], shown["notes"]) == (
+        None,
+        ["you don't have permission to list the Events of namespace shop"],
+    )
 
 
 def test_every_reason_has_advice_and_every_runbook_that_is_named_is_in_the_package():

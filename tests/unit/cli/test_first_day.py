@@ -48,7 +48,7 @@ def test_a_wrong_name_is_answered_with_the_right_one(shop):
         (f"doctor {CLUSTER.name} -n shop", f"next:   kubectl sluice doctor {THERE}"),
         (f"retention report {CLUSTER.name} -n shop", f"the objects of namespace shop use {THERE}"),
         ("doctor a/b/c", "no MessagingCluster can have the name"),
-        ("group show shop/cartapp", "have kubectl sluice import CLUSTER write an object"),
+        ("group show shop/cartapp", "generate an object for the group with kubectl sluice import"),
         ("topic erase shop/orders --key k --name REQ#4712", "such as req-4712"),
         (f"replay create Try_2 --cluster {THERE} --source a --target b", "such as try-2"),
     ):

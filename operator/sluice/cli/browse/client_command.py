@@ -15,25 +15,35 @@ def register(app: typer.Typer) -> None:
 
 
 def client(
-    user: Annotated[str, typer.Argument(metavar="USER", help="The User whose credentials the scripts get.")],
+    user: Annotated[str, typer.Argument(metavar="USER", help="Name of the User whose credentials the scripts use.")],
     command: Annotated[
-        list[str] | None, typer.Argument(metavar="COMMAND", help="After --: one command, instead of a shell.")
+        list[str] | None,
+        typer.Argument(metavar="COMMAND", help="A command to run instead of a shell. Put it after --."),
     ] = None,
     image: Annotated[
-        str | None, typer.Option("--image", metavar="IMAGE", help="A broker image of Sluice. Default: the cluster's.")
+        str | None,
+        typer.Option(
+            "--image", metavar="IMAGE", help="Sluice broker image to run. Defaults to the image that the cluster uses."
+        ),
     ] = None,
     lifetime: Annotated[
         int,
-        typer.Option(parser=parse_seconds, metavar="DURATION", help="When Kubernetes deletes the pod at the latest."),
+        typer.Option(
+            parser=parse_seconds, metavar="DURATION", help="Maximum time after which Kubernetes deletes the pod."
+        ),
     ] = 4 * 3600,
     timeout: Annotated[
         int,
-        typer.Option(parser=parse_seconds, metavar="DURATION", help="How long to wait for the pod: 2m, or seconds."),
+        typer.Option(
+            parser=parse_seconds,
+            metavar="DURATION",
+            help="How long to wait for the pod, as a duration such as 2m or in seconds.",
+        ),
     ] = 120,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Open a shell in which Kafka's own scripts work as a User.
+    """Open a shell in which Kafka's command-line tools use the credentials of a User.
 
     The shell runs in a new pod, which is deleted afterwards. The scripts need no flags to connect, as in: kubectl
     sluice client billing -- kafka-topics.sh --list
@@ -42,6 +52,6 @@ def client(
     from sluice.cli.kubernetes import with_kubernetes
 
     if lifetime < 1:
-        raise typer.BadParameter("The pod would end at once. Set a duration such as 1h.", param_hint="--lifetime")
+        raise typer.BadParameter("The pod would stop immediately. Set a duration such as 1h.", param_hint="--lifetime")
     request = ClientRequest(user, command or [], image, lifetime, timeout, context)
     raise typer.Exit(with_kubernetes(run_client)(request, namespace, context))

@@ -49,13 +49,13 @@ class ClientRequest(NamedTuple):
 async def run_client(kube: Kube, request: ClientRequest, namespace: str) -> int:
     """Run the shell or the command, and return its exit code."""
     if (kubectl := shutil.which("kubectl")) is None:
-        fail("this command enters the pod with kubectl, which isn't on the PATH: install it")
+        fail("this command needs kubectl to open a shell in the pod, but kubectl isn't on the PATH: install it")
     try:
         credentials = await read_credentials(kube, Key("User", namespace, request.user))
     except BrowseError as error:
         fail(str(error))
     if missing := await _find_missing_rights(kube, namespace):
-        fail(f"the pod needs rights that you lack in namespace {namespace}: ask for {', '.join(missing)}")
+        fail(f"you don't have the permissions to run the pod in namespace {namespace}: ask for {', '.join(missing)}")
     image, pull_secrets = await _find_image(kube, credentials, request.image)
     name = f"{CLIENT_LABEL}-{secrets.token_hex(4)}"
     job = client_job(name, namespace, credentials.secret_name, image, pull_secrets, request.lifetime)
@@ -78,9 +78,9 @@ async def _use_job(kube: Kube, job: Body, kubectl: str, credentials: UserCredent
     pod = await _wait_for_pod(kube, await kube.create(job), request.timeout)
     servers = ",".join(credentials.settings.bootstrap_servers)
     unreachable = (
-        f"the pod can't connect to {servers}. If {credentials.cluster} is ready, a"
-        f" NetworkPolicy may keep the pod out: add the pods with the label {labels.NAME}={CLIENT_LABEL} of namespace"
-        f" {namespace} to the cluster's spec.networkPolicy.clientPeers, and check that namespace's rules for egress"
+        f"the pod can't connect to {servers}. If {credentials.cluster} is ready, a NetworkPolicy may be blocking the "
+        f"pod: add the pods with the label {labels.NAME}={CLIENT_LABEL} of namespace {namespace} to the cluster's "
+        "spec.networkPolicy.clientPeers, and check that namespace's rules for egress"
     )
     on_terminal = sys.stdin.isatty() and sys.stdout.isatty()
     if on_terminal and not request.command:
@@ -110,7 +110,7 @@ async def _wait_for_pod(kube: Kube, job: Body, seconds: int) -> str:
             return str(pods[0]["metadata"]["name"])
         if (waited := time.monotonic() - began) >= min(seconds, _QUIET_SECONDS):
             if await kube.get("batch/v1", "Job", namespace, job["metadata"]["name"]) is None:
-                fail("the pod has ended before it could be entered: check --image and --lifetime")
+                fail("the pod stopped before a shell could be opened: check --image and --lifetime")
             events = await _list_events(kube, pods[0] if pods else job)
             refusal = f"can't be created: {find_refusal(events) or 'the Events of its Job may say why'}"
             why = f"the pod {explain_wait(pods[0], CLIENT_CONTAINER, events) if pods else refusal}"
@@ -149,8 +149,8 @@ async def _find_image(kube: Kube, credentials: UserCredentials, given: str | Non
     image = given or (container_of(pods[0], "kafka").get("image") if pods else None)
     if not image:
         fail(
-            f"you can see no broker's pod of {cluster}, so the image with Kafka's scripts isn't known: name a broker"
-            " image of Sluice with --image"
+            f"no broker pod of {cluster} was found, so Sluice doesn't know which image contains Kafka's scripts: "
+            "specify a Sluice broker image with --image"
         )
     beside = pods and cluster.namespace == credentials.user.namespace
     return image, (pods[0]["spec"].get("imagePullSecrets") or []) if beside else []

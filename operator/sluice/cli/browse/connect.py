@@ -53,7 +53,7 @@ async def connect(flags: AccessFlags, action: KafkaAction | str, topic: str | No
         typer.Exit: Kubernetes or Kafka refuses or doesn't answer, or no User is usable.
     """
     if flags.user is not None and flags.config is not None:
-        fail("--user and --config both name credentials: leave out one of the two", 2)
+        fail("--user and --config both specify credentials: use only one of them", 2)
     connected: Connected | None = None
     try:
         async with AsyncExitStack() as stack:
@@ -85,7 +85,7 @@ async def _connect_by_kubernetes(
         need = KafkaNeed(action, place.name if place else None)
         session = await stack.enter_async_context(open_session(kube, namespace, cluster, need, flags.user))
         if flags.user is None:
-            typer.echo(f"as {session.identity} (--user chooses another)", err=True)
+            typer.echo(f"connecting as {session.identity} (use --user to choose another)", err=True)
     return Connected(kube, namespace, session, place, place.name if place else "")
 
 
@@ -136,7 +136,7 @@ async def _find_unreachable_cluster(settings: ConnectionSettings) -> Key | None:
         return None
     from sluice.api.objects import Key
 
-    typer.echo(f"there is no route ({obstacle}), so the command tries a port-forward", err=True)
+    typer.echo(f"the brokers can't be reached directly ({obstacle}), so the command tries a port-forward", err=True)
     return Key("MessagingCluster", inside.namespace, inside.cluster)
 
 

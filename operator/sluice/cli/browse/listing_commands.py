@@ -19,7 +19,7 @@ def _keep_whole(text: str) -> str:
 GroupName = Annotated[
     str, typer.Argument(metavar="GROUP", callback=_keep_whole, help="Name of the ConsumerGroup, or the group's id.")
 ]
-WithInternal = Annotated[bool, typer.Option("--all", help="Also list those of Kafka and Sluice themselves.")]
+WithInternal = Annotated[bool, typer.Option("--all", help="Include the internal topics or groups of Kafka and Sluice.")]
 
 
 def register_status(app: typer.Typer) -> None:
@@ -52,10 +52,10 @@ def status(
     everywhere: Everywhere = False,
     context: Context = None,
 ) -> None:
-    """Show each cluster, every object with its trouble, and the groups' lag and dead letters.
+    """Show the state of each cluster and object, and the lag and dead letters of consumer groups.
 
-    Exit code 1 if an object isn't ready, a kind can't be listed, or the namespace doesn't exist.
-    Finished replays and erasures don't count.
+    The exit code is 1 if an object isn't ready, a kind can't be listed, or the namespace doesn't exist.
+    Finished replays and erasures don't affect the exit code.
     """
     from sluice.cli.status import run_status
 
@@ -72,9 +72,9 @@ def list_topics(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """List a cluster's topics with their offsets and sizes, with or without a Topic.
+    """List a cluster's topics with their offsets and sizes, including topics that have no Topic object.
 
-    Exit code 3 if Kafka's part is missing, or some of it.
+    The exit code is 3 if some or all of the information couldn't be read from Kafka.
     """
     from sluice.cli.browse.listing_output import run_topic_list
 
@@ -94,7 +94,7 @@ def show_topic(
 ) -> None:
     """Show a topic's partitions, settings, schema and groups, and who may read and write it.
 
-    Exit code 3 if Kafka's part is missing, or some of it.
+    The exit code is 3 if some or all of the information couldn't be read from Kafka.
     """
     from sluice.cli.browse.listing_output import run_topic_show
 
@@ -112,9 +112,9 @@ def list_groups(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """List a cluster's groups with their lag and dead letters, with or without a ConsumerGroup.
+    """List a cluster's groups with their lag and dead letters, including groups that have no ConsumerGroup.
 
-    Exit code 3 if Kafka's part is missing, or some of it.
+    The exit code is 3 if some or all of the information couldn't be read from Kafka.
     """
     from sluice.cli.browse.listing_output import run_group_list
 
@@ -134,7 +134,8 @@ def show_group(
 ) -> None:
     """Show a group's lag in each partition, its objective, members and stuck partitions.
 
-    The operator measures a ConsumerGroup. Kafka is asked about other groups, and with -w, --user or --config.
+    If the group has a ConsumerGroup object, the operator measures its lag. For other groups, and with -w, --user or
+    --config, the command queries Kafka directly.
     """
     from sluice.cli.group_show import run_show
 
@@ -149,7 +150,7 @@ def list_users(
     everywhere: Everywhere = False,
     context: Context = None,
 ) -> None:
-    """List Users with their logins and present limits."""
+    """List Users with their credentials and current quotas."""
     from sluice.cli.browse.listing_users import show_users
 
     show_users(None, everywhere, output and output.value, watch, namespace, context)
@@ -162,7 +163,7 @@ def show_user(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Show a User's logins with their age and use, its rights and its present limits. It reads no Secret."""
+    """Show the age and use of a User's credentials, its ACLs and its current quotas, without reading its Secret."""
     from sluice.cli.browse.listing_users import show_users
 
     show_users(name, False, output and output.value, watch, namespace, context)

@@ -87,9 +87,9 @@ def _format_topic(details: TopicDetails) -> str:
         format_fields(fields),
         format_table(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
         format_table(("SETTING", "SOURCE", "VALUE"), settings, wrap_last=True),
-        format_groups(details.groups, topic.name) or "No group is known to read it.",
+        format_groups(details.groups, topic.name) or "No consumer group that reads this topic was found.",
         format_table(("PRINCIPAL", "USER", "READ", "WRITE"), access, wrap_last=True)
-        or "No ACL is known that lets a user read or write it.",
+        or "No ACL was found that lets a user read or write this topic.",
     )
 
 
@@ -113,7 +113,7 @@ def format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
 
 
 def _note_hidden(count: int, shown: tuple[object, ...], noun: str) -> tuple[str, ...]:
-    hidden = f"{format_count(count - len(shown), f'internal {noun}', 'are')} left out: --all lists everything"
+    hidden = f"{format_count(count - len(shown), f'internal {noun}', 'are')} hidden: use --all to list everything"
     return (*([f"{hidden}."] if count > len(shown) else []), *([] if shown else [f"No {noun} was found."]))
 
 

@@ -79,7 +79,7 @@ def run_listing(
 ) -> int:
     """Print what ``read`` returns, and its notes on standard error. Return the exit code: 3 if it is incomplete."""
     if flags.user is not None and flags.config is not None:
-        fail("--user and --config both name credentials: leave out one of the two", 2)
+        fail("--user and --config both specify credentials: use only one of them", 2)
 
     async def show() -> int:
         async with AsyncExitStack() as stack:

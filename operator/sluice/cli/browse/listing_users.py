@@ -76,7 +76,7 @@ def _format_user(user: UserDetails, now: datetime) -> str:
         ("Tokens", f"subject {user.tokens.subject}, audience {user.tokens.audience}" if user.tokens else None),
         ("Workloads", ", ".join(f"{restart.workload} ({restart.state})" for restart in user.workloads)),
         ("Limits", f"{own}, on each broker" if own else "none of its own"),
-        ("Slowed", slowed and f"writes are limited to {slowed} on each broker now"),
+        ("Slowed", slowed and f"writes are limited to {slowed} on each broker at the moment"),
         *(("Trouble", str(trouble)) for trouble in user.object.troubles),
     ]
     rights = (

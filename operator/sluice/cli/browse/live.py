@@ -72,7 +72,7 @@ def _redraw(console: Console) -> Iterator[Draw]:
     """Draw each view over the one before, cut to the terminal's height."""
 
     def draw(view: str, read_at: str, cause: str | None) -> None:
-        foot = Text(f"Read at {read_at}. Ctrl-C ends.", "dim")
+        foot = Text(f"Read at {read_at}. Press Ctrl-C to stop.", "dim")
         if cause is not None:
             foot = Text(_describe_stale(read_at, cause), "bold red")
         room = max(1, console.height - len(console.render_lines(foot)) - 2)

@@ -14,7 +14,8 @@ OfCluster = Annotated[
     typer.Option(
         "--cluster",
         metavar="[NAMESPACE/]NAME",
-        help="The MessagingCluster. Default: that of the object, or the only one that the namespace uses.",
+        help="Name of the MessagingCluster. Defaults to the object's cluster, or to the only cluster that the "
+        "namespace uses.",
     ),
 ]
 AsUser = Annotated[
@@ -22,16 +23,18 @@ AsUser = Annotated[
     typer.Option(
         "--user",
         metavar="[NAMESPACE/]NAME",
-        help="User whose credentials are used. Default: those with the rights, whose Secrets you may read.",
+        help="User whose credentials to use. By default, the command chooses Users that have the required ACLs "
+        "and whose Secrets you can read.",
     ),
 ]
 ConfigFile = Annotated[
     Path | None,
     typer.Option(
-        "--config", help="Instead of --user: file with librdkafka's configuration as JSON, as in Users' Secrets."
+        "--config",
+        help="JSON file with a librdkafka configuration, like the one in a User's Secret. Use it instead of --user.",
     ),
 ]
-Watch = Annotated[bool, typer.Option("--watch", "-w", help="Keep the view live, until Ctrl-C.")]
+Watch = Annotated[bool, typer.Option("--watch", "-w", help="Keep updating the output until you press Ctrl-C.")]
 
 
 @dataclass(frozen=True)

@@ -31,19 +31,28 @@ def tail(
     topic: TopicName,
     last: Annotated[
         int | None,
-        typer.Option(min=0, max=100_000, metavar="N", help="Number of records. Default: 10; with --from, all."),
+        typer.Option(
+            min=0,
+            max=100_000,
+            metavar="N",
+            help="Number of records to show. Defaults to 10, or to all records if --from is set.",
+        ),
     ] = None,
     start: Annotated[
         str | None,
         typer.Option(
             "--from",
-            help="Begin at Earliest, an offset, a time (RFC 3339, or 2026-11-01), 6h (ago), or snapshot:NAME.",
+            help="Where to start: Earliest, an offset, a time (RFC 3339, or 2026-11-01), a duration ago (6h), or "
+            "snapshot:NAME.",
         ),
     ] = None,
     partition: Annotated[
-        list[int] | None, typer.Option("--partition", "-p", min=0, metavar="P", help="Only this partition. Repeatable.")
+        list[int] | None,
+        typer.Option("--partition", "-p", min=0, metavar="P", help="Read only this partition. Can be repeated."),
     ] = None,
-    follow: Annotated[bool, typer.Option("--follow", "-f", help="Go on with new records, until Ctrl-C.")] = False,
+    follow: Annotated[
+        bool, typer.Option("--follow", "-f", help="Keep printing new records until you press Ctrl-C.")
+    ] = False,
     output: Output = None,
     cluster: OfCluster = None,
     user: AsUser = None,
@@ -53,8 +62,8 @@ def tail(
 ) -> None:
     """Show the last records of a topic, decoded by its schema.
 
-    A line has the time, PARTITION:OFFSET, the key, the headers and the value. No consumer group is moved. Exit code 3
-    if records are missing, such as those behind an open transaction.
+    Each line shows the time, PARTITION:OFFSET, the key, the headers and the value. The command commits no offsets.
+    The exit code is 3 if some records can't be shown, for example because of an open transaction.
     """
     import asyncio
 
@@ -67,23 +76,35 @@ def tail(
 
 def produce(
     topic: TopicName,
-    file: Annotated[Path | None, typer.Option("--file", "-f", help="File with the lines. Default: stdin.")] = None,
-    key: Annotated[str | None, typer.Option(help="Key of every record.")] = None,
+    file: Annotated[
+        Path | None, typer.Option("--file", "-f", help="File to read the lines from. Defaults to standard input.")
+    ] = None,
+    key: Annotated[str | None, typer.Option(help="Key to use for every record.")] = None,
     key_separator: Annotated[
         str | None, typer.Option(help=r"Text between the key and the value in each line, such as : or \t.")
     ] = None,
     header: Annotated[
-        list[str] | None, typer.Option(metavar="NAME=VALUE", help="Header of every record. Repeatable.")
+        list[str] | None, typer.Option(metavar="NAME=VALUE", help="Header to add to every record. Can be repeated.")
     ] = None,
     partition: Annotated[
-        int | None, typer.Option("--partition", "-p", min=0, metavar="P", help="Partition. Default: that of the key.")
+        int | None,
+        typer.Option(
+            "--partition",
+            "-p",
+            min=0,
+            metavar="P",
+            help="Partition to write to. By default, the key determines the partition.",
+        ),
     ] = None,
     input_format: Annotated[
-        InputFormat, typer.Option("--input", help="json: each line is a whole record, as topic tail -o json prints it.")
+        InputFormat,
+        typer.Option(
+            "--input", help="With json, each line describes a complete record, in the format of topic tail -o json."
+        ),
     ] = InputFormat.TEXT,
     is_hex: Annotated[
         bool,
-        typer.Option("--hex", help="A key, value or header's value that begins with 0x is bytes, as tail shows them."),
+        typer.Option("--hex", help="Treat keys, values and header values that start with 0x as hexadecimal bytes."),
     ] = False,
     cluster: OfCluster = None,
     user: AsUser = None,
@@ -91,10 +112,10 @@ def produce(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Write a record for each line of stdin or a file.
+    """Write one record for each line of standard input or a file.
 
-    If the Topic has a schema, each value is JSON, which is checked and encoded by it. A key goes to the partition
-    that the topic's writers choose for it. The first line that is refused ends the command. It always says how many
+    If the Topic has a schema, write each value as JSON, which the command validates and encodes. Each key goes to the
+    partition that the topic's producers use for it. The command stops at the first invalid line, and reports how many
     records Kafka has acknowledged.
     """
     import asyncio
@@ -106,7 +127,7 @@ def produce(
 
     is_json = input_format is InputFormat.JSON
     if (key is not None) + (key_separator is not None) + is_json > 1:
-        fail("--key, --key-separator and --input json each give the key: set only one of them", _USAGE)
+        fail("--key, --key-separator and --input json each specify the key: set only one of them", _USAGE)
     if key_separator == "":
         fail("--key-separator is empty: set the text between key and value, such as :", _USAGE)
     pairs = [text.partition("=") for text in header or ()]

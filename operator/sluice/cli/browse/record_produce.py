@@ -34,7 +34,7 @@ from sluice.schema.texts import make_text
 
 _CHUNK_BYTES: Final = 1024 * 1024
 _OLD_MS: Final = 3_600_000
-_EMPTY_LINES: Final = "Empty lines were left out"
+_EMPTY_LINES: Final = "Empty lines were skipped"
 
 
 async def run_produce(flags: AccessFlags, topic: str, file: Path | None, given: InputFlags) -> int:
@@ -47,7 +47,7 @@ async def run_produce(flags: AccessFlags, topic: str, file: Path | None, given: 
         async with connect(flags, KafkaAction.WRITE, topic) as to:
             parser, producer = await _prepare(to, flags, given)
             if stream.isatty():
-                print_note("Type a record a line. Ctrl-D ends the input")
+                print_note("Type one record on each line. Press Ctrl-D to finish")
             notes: dict[str, None] = {}
             try:
                 await _write_lines(stream.fileno(), parser, producer, notes)
@@ -70,23 +70,27 @@ async def _prepare(to: Connected, flags: AccessFlags, given: InputFlags) -> tupl
     spec, schemas = resource.spec if resource else None, await find_topic_schemas(to.kube, to.place)
     if spec and spec.delivery is Delivery.EXACTLY_ONCE:
         raise BrowseError(
-            f"topic {to.topic} demands transactions (spec.delivery: ExactlyOnce), and this command uses none: write to"
-            " another topic, and copy that with kubectl sluice replay create"
+            f"topic {to.topic} requires transactions (spec.delivery: ExactlyOnce), but this command doesn't use them: "
+            "write to another topic, and copy the records with kubectl sluice replay create"
         )
     if resource and (schema := resource.spec.schema_):
         from sluice.plan.schema.compatibility import hash_text
 
         if schemas.value is None:
-            raise BrowseError(f"{schemas.notes[0]}, and values can't be checked: use a client of the registry")
+            raise BrowseError(
+                f"{schemas.notes[0]}, so values can't be checked: use a Kafka client that supports the schema registry"
+            )
         accepted = resource.status.schema_
         is_changed = schema.definition and accepted and accepted.hash not in (None, hash_text(make_text(schema)))
         if is_changed or (schema.registry and schemas.value.schema_id != (accepted and accepted.id)):
-            raise BrowseError(f"{resource.key} hasn't accepted its schema's definition: see its condition SchemaReady")
+            raise BrowseError(
+                f"{resource.key} has a schema definition that Sluice hasn't accepted: see its SchemaReady condition"
+            )
     described = (await to.session.admin.describe_topics([to.topic])).get(to.topic)
     if described is None:
         raise BrowseError(f"topic {to.topic} doesn't exist in Kafka: create its Topic first")
     if spec is None:
-        print_note(f"no Topic is known for {to.topic}, so no schema is checked")
+        print_note(f"no Topic object was found for {to.topic}, so the records aren't checked against a schema")
     framed_keys = bool(spec and spec.schema_ and spec.schema_.key_framing is Framing.CONFLUENT)
     has_keys = given.is_json or given.key is not None or given.separator is not None
     sample = await _look_at_keys(to, flags) if has_keys else None
@@ -127,7 +131,10 @@ async def _write_lines(descriptor: int, parser: RecordParser, producer: RecordPr
                     continue
                 producer.add(record := parser.parse(number, line))
                 if record.timestamp is not None and 0 <= record.timestamp < old:
-                    notes["Records have kept their earlier timestamps, from which the topic's retention counts"] = None
+                    notes[
+                        "The records kept their original timestamps, and the topic's retention is measured from "
+                        "those timestamps"
+                    ] = None
         except InputLineError:
             await producer.flush()
             raise
@@ -152,7 +159,10 @@ async def _read_chunk(descriptor: int) -> bytes:
 def _summarise(topic: str, parser: RecordParser, producer: RecordProducer) -> list[str]:
     lines = [*parser.notes, *producer.placer.notes] if producer.acknowledged or producer.in_doubt else []
     if producer.misplaced:
-        lines.append(f"{format_count(producer.misplaced, 'record', 'were')} given another partition than their key has")
+        lines.append(
+            f"{format_count(producer.misplaced, 'record', 'were')} written to a different partition than their "
+            "key belongs to"
+        )
     total = f"Kafka acknowledged {format_count(producer.acknowledged, 'record')} in topic {topic}"
     if (line := producer.first_waiting_line) is not None and producer.acknowledged:
         later = f", and some up to line {producer.last_line:,} in other partitions" if producer.last_line > line else ""

@@ -127,8 +127,8 @@ def _build_replay(
     words = ["kubectl", "sluice", "replay", "create", "NAME", "--cluster", named, "--source", connected.topic]
     words += ["--target", "TARGET", *list_replay_flags(found, selection, progress)]
     words += list_place_flags(connected.namespace if connected.kube else flags.namespace, flags.context)
-    which = "all matches of the range" if progress.ended == "Limit" else "these records"
-    which += ", and newer matches that Kafka has by then" if found.grows else ""
+    which = "all matches in the range" if progress.ended == "Limit" else "these records"
+    which += ", and any newer matches that arrive before then" if found.grows else ""
     blanks = "NAME and TARGET" if cluster else "NAME, CLUSTER and TARGET"
     return " ".join(map(_quote, words)), f"to replay {which}, fill in {blanks}:"
 

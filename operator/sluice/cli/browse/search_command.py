@@ -14,14 +14,16 @@ SearchStart = Annotated[
     str | None,
     typer.Option(
         "--from",
-        help="Start of the range, inclusive: Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 UTC), 6h or"
-        " 7d (ago), snapshot:NAME, or snapshot:GROUP@TIME (where the group was then).",
+        help="Start of the range, inclusive: Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 UTC), "
+        "a duration ago (6h, 7d), snapshot:NAME, or snapshot:GROUP@TIME (the group's offsets at that time).",
         show_default="Earliest",
     ),
 ]
 SearchEnd = Annotated[
     str | None,
-    typer.Option("--to", help="End of the range, exclusive: Latest, or as for --from.", show_default="Latest"),
+    typer.Option(
+        "--to", help="End of the range, exclusive: Latest, or any value that --from accepts.", show_default="Latest"
+    ),
 ]
 
 
@@ -46,8 +48,8 @@ def search(
         str | None,
         typer.Option(
             metavar="CAUSE",
-            help="In place of the matches, print the records for which --where can't be evaluated: All, or those of"
-            " one cause, such as NotJSON or MissingField.",
+            help="Instead of the matches, print the records for which --where can't be evaluated. Specify All, or "
+            "one cause such as NotJSON or MissingField.",
         ),
     ] = None,
     exclude_replayed: selects.ExcludeReplayed = False,
@@ -63,8 +65,8 @@ def search(
 ) -> None:
     """Find records by time, key, header or value, and print the command that replays them.
 
-    Give keys and headers as topic tail shows them. Exit code 1 if no record is found, and 3 if the search stopped early
-    or couldn't judge some records, or Kafka has deleted records of the range.
+    Write keys and headers as topic tail shows them. The exit code is 1 if no record is found. It is 3 if the search
+    stopped early or couldn't evaluate some records, or if Kafka has deleted records in the range.
     """
     from sluice.cli.browse.search import SearchRequest, run_search
     from sluice.plan.browse.search_selection import SearchSelection

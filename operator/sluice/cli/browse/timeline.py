@@ -22,7 +22,7 @@ from sluice.plan.bounds import parse_copy_bound, suggest_bound
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
 
-_FORMS = "write 2026-11-01T14:00Z, a date, so long ago (90m, 6h, 7d), or an epoch time as time:1793541600"
+_FORMS = "write 2026-11-01T14:00Z, a date, a duration ago (90m, 6h, 7d), or an epoch time as time:1793541600"
 _BUCKETS = 100
 """Most buckets: each costs a lookup in each partition."""
 
@@ -90,13 +90,13 @@ def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | 
     except ValueError as error:
         if "isn't valid. Use an offset" not in str(error):
             fail(escape_controls(str(error)), 2)
-        fail(f"{flag} {escape_controls(text)} is no time: {_FORMS}{suggest_bound(text, now)}", 2)
+        fail(f"{flag} {escape_controls(text)} is not a valid time: {_FORMS}{suggest_bound(text, now)}", 2)
     if "ago" in bound:
         return round(now.timestamp() * 1000) - milliseconds(bound["ago"])
     if "time" in bound:
         return round(datetime.fromisoformat(bound["time"]).timestamp() * 1000)
     if "at" not in bound:
-        fail(f"{flag} {escape_controls(text)} is an offset or a snapshot, and a timeline needs a time: {_FORMS}", 2)
+        fail(f"{flag} {escape_controls(text)} is an offset or a snapshot, but a timeline needs a time: {_FORMS}", 2)
     return None
 
 

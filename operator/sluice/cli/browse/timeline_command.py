@@ -9,7 +9,7 @@ import typer
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName, Watch
 from sluice.cli.options import Context, Namespace, Output, add_commands
 
-_TIME = "a time (2026-11-01T14:00Z), a date, or so long ago (90m, 6h, 7d)"
+_TIME = "a time (2026-11-01T14:00Z), a date, or a duration ago (90m, 6h, 7d)"
 
 
 def register(app: typer.Typer) -> None:
@@ -20,11 +20,16 @@ def register(app: typer.Typer) -> None:
 def timeline(
     topic: TopicName,
     start: Annotated[
-        str | None, typer.Option("--from", metavar="TIME", help=f"Start: {_TIME}. Default: the oldest record.")
+        str | None,
+        typer.Option("--from", metavar="TIME", help=f"Start of the timeline: {_TIME}. Defaults to the oldest record."),
     ] = None,
     end: Annotated[
         str | None,
-        typer.Option("--to", metavar="TIME", help=f"End: {_TIME}. Default: the newest record; with --from 6h, now."),
+        typer.Option(
+            "--to",
+            metavar="TIME",
+            help=f"End of the timeline: {_TIME}. Defaults to the newest record, or to now if --from is a duration.",
+        ),
     ] = None,
     watch: Watch = False,
     output: Output = None,
@@ -34,9 +39,9 @@ def timeline(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Draw a topic's records over time, with groups' positions, snapshots and past replays.
+    """Draw a topic's records over time, with groups' offsets, snapshots and past replays.
 
-    Exit code 3 if partitions are left out, or the bars are estimated or unchecked.
+    The exit code is 3 if some partitions are missing, or if the bars are estimated or couldn't be verified.
     """
     from sluice.cli.browse.timeline import run_timeline
 

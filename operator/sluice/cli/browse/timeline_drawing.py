@@ -29,7 +29,7 @@ def draw_timeline(timeline: TopicTimeline, width: int, encoding: str) -> str:
     guess = {"sampled": "about ", "unchecked": "unchecked: "}.get(timeline.method, "")
     heading = (
         f"{timeline.topic}: {guess}{format_count(sum(counts), 'offset')} from {format_edge(edges[0])} to "
-        f"{format_edge(edges[-1])}, {format_duration((edges[1] - edges[0]) / 1000)} a bar"
+        f"{format_edge(edges[-1])}, {format_duration((edges[1] - edges[0]) / 1000)} per bar"
     )
     lines = [*_wrap(heading, width), *_draw_bars(counts, scale), *_draw_axis(edges, scale)]
     for kind in dict.fromkeys(mark.kind for mark in timeline.marks):

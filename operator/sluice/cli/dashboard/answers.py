@@ -30,7 +30,7 @@ _CONTROLS: Final = {
     "with -n": "in the menu Namespace",
     "needs --config": "needs a command with --config",
     "name a file that has them with --config": "choose another User",
-    "add another --run-id": "add a spec.runId to its manifest",
+    "set a new --run-id": "add a spec.runId to its manifest",
     "set spec.target.partitioning to ByKey (replay create --by-key)": 'choose "By key" under Partitions',
     "To try again, delete this ReplayJob and apply it again": "Then press Plan again",
     "create another ReplayJob with the correct topic name": "correct the name",

@@ -19,9 +19,10 @@ def dashboard(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Serve a page on this machine: find records on a timeline, replay them, rewind groups, and approve replays.
+    """Start a local web dashboard to find and replay records, rewind groups, and approve replays.
 
-    It prints the page's address, and runs until Ctrl-C. The page acts with your kubeconfig, so keep the address secret.
+    The command prints the dashboard's address, and runs until you press Ctrl-C. The dashboard uses your kubeconfig,
+    so keep the address secret.
     """
     from sluice.cli.dashboard.server import run_dashboard
 

@@ -33,9 +33,9 @@ def guard_requests(token: str, port: int) -> Middleware:
     async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
         host = request.headers.get("Host", "").lower()
         if host not in hosts:
-            raise web.HTTPForbidden(text=f"the dashboard answers only at http://{hosts[0]}: open that address")
+            raise web.HTTPForbidden(text=f"the dashboard is available only at http://{hosts[0]}: open that address")
         if request.headers.get("Origin", f"http://{host}") != f"http://{host}":
-            raise web.HTTPForbidden(text="the dashboard answers only its own page")
+            raise web.HTTPForbidden(text="the dashboard accepts requests only from its own page")
         given = request.headers.get(TOKEN_HEADER, "").encode(errors="replace")
         if request.match_info.route.name != "page" and not hmac.compare_digest(given, token.encode()):
             raise web.HTTPUnauthorized(text="the token is missing or wrong: open the address that the command printed")

@@ -31,7 +31,9 @@ async def list_where_allowed(kube: Kube, kind: str, namespace: str) -> tuple[lis
     try:
         return await kube.list(API_VERSION, kind, None), []
     except ForbiddenError:
-        return await kube.list(API_VERSION, kind, namespace), [f"you may not list the {kind}s of other namespaces"]
+        return await kube.list(API_VERSION, kind, namespace), [
+            f"you don't have permission to list the {kind}s of other namespaces"
+        ]
 
 
 class ObjectRoutes:
@@ -99,7 +101,7 @@ class ObjectRoutes:
             try:
                 clusters += filter(None, [await self._kube.get(API_VERSION, *key)])
             except ForbiddenError:
-                notes.append(f"you may not read {key}")
+                notes.append(f"you don't have permission to read {key}")
 
     async def _list(self, kind: str, namespace: str) -> tuple[list[Body], list[str]]:
         """Clusters and Archives, which serve other namespaces too, from all; other kinds from this one."""
@@ -110,7 +112,7 @@ class ObjectRoutes:
         except ForbiddenError as error:
             if error.code == 401:
                 raise
-            return [], [f"you may not list the {kind}s of namespace {namespace}"]
+            return [], [f"you don't have permission to list the {kind}s of namespace {namespace}"]
         except NotFoundError:
             return [], [f"Kubernetes has no kind {kind}: install or upgrade Sluice's CRDs"]
 

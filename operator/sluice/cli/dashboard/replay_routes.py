@@ -168,7 +168,7 @@ class ReplayRoutes:
         try:
             await self._kube.delete(API_VERSION, KIND, namespace, name)
         except KubeError as error:
-            return [f"{name}, a dry run, couldn't be deleted ({error}): delete it with kubectl, if it stays"]
+            return [f"the dry run {name} couldn't be deleted ({error}): if it remains, delete it with kubectl"]
         return []
 
     async def _start(self, request: web.Request) -> web.Response:

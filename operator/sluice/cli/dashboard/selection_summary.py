@@ -10,7 +10,11 @@ from sluice.api.replay import Mode, ReplayJobSpec
 
 Json = Mapping[str, Any]
 _COMPARISONS: Final = {"exact": "is", "prefix": "begins with", "regex": "matches"}
-_ON_ERROR: Final = {"Fail": "the replay fails", "Exclude": "the record is left out", "Include": "the record is taken"}
+_ON_ERROR: Final = {
+    "Fail": "the replay fails",
+    "Exclude": "the record is left out",
+    "Include": "the record is included",
+}
 
 
 def summarise_selection(spec: ReplayJobSpec) -> list[tuple[str, str]]:
@@ -25,7 +29,7 @@ def summarise_selection(spec: ReplayJobSpec) -> list[tuple[str, str]]:
 def _describe_rewind(rewind: Json) -> Iterator[tuple[str, str]]:
     yield "Moves to", _describe_bound(rewind["to"])
     named = [entry["topic"] + _name_partitions(entry) for entry in rewind.get("topics") or ()]
-    yield "Topics", "; ".join(named) or "all in which the group has a position"
+    yield "Topics", "; ".join(named) or "all in which the group has a committed offset"
     yield "Direction", "back only" if rewind.get("onlyBack") else "back or ahead, so records may be skipped"
 
 

@@ -41,7 +41,11 @@ async def run_dashboard(kube: Kube, port: int, namespace: str) -> None:
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
     async with serve_dashboard(kube, namespace, listener) as address:
         typer.echo(address)
-        typer.echo("Open this address in a browser, and keep it secret: it acts as you. Ctrl-C ends it.", err=True)
+        typer.echo(
+            "Open this address in a browser, and keep it secret, because it gives access with your permissions. "
+            "Press Ctrl-C to stop.",
+            err=True,
+        )
         await stop.wait()
 
 

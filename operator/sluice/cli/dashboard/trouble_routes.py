@@ -76,7 +76,7 @@ class TroubleRoutes:
             )
         except KubeError as error:
             if isinstance(error, ForbiddenError) and error.code == 403:
-                return None, [f"you may not list the Events of namespace {meta['namespace']}"]
+                return None, [f"you don't have permission to list the Events of namespace {meta['namespace']}"]
             return None, [f"the Events can't be read: {describe_failure(error)}"]
         events = sorted(map(_summarise_event, found.bodies), key=lambda event: event["time"], reverse=True)
         older = len(events) - _MOST_EVENTS

@@ -27,7 +27,7 @@ def encode_by_schema(text: str, finder: VersionFinder, enums: Mapping[str, str] 
     if not finder.framed:
         return payload
     if version.id is None:
-        raise MisfitError("it needs a schema's id in front, and the Topic has no spec.schema.schemaId")
+        raise MisfitError("it must start with a schema ID, but the Topic doesn't set spec.schema.schemaId")
     return Frame(version.id, finder.find_indexes(version)).encode() + payload
 
 

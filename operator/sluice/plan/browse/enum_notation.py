@@ -92,13 +92,15 @@ def _renumber_message(descriptor: Any, data: Any, path: _Path, shown: Mapping[_P
 
 def _choose_number(enum: Any, number: int, where: str, shown: Mapping[int, _ShownEnum]) -> int:
     numbers = {value.name: value.number for value in enum.values}
-    remedy = f"give it one of the names of {enum.full_name}"
+    remedy = f"use one of the names in {enum.full_name}"
     if number in shown:
         if (found := shown[number].find_number(numbers, enum.full_name)) is None:
-            raise MisfitError(f"{where} is {shown[number].name}, which the topic's schema lacks; {remedy}")
+            raise MisfitError(f"{where} is {shown[number].name}, which doesn't exist in the topic's schema; {remedy}")
         return found
     if any(shown_enum.find_number(numbers, enum.full_name) != shown_enum.number for shown_enum in shown.values()):
-        raise MisfitError(f"{where} is {number}, but the line is from a schema with other numbers; {remedy}")
+        raise MisfitError(
+            f"{where} is {number}, but the line comes from a schema that numbers this enum differently; {remedy}"
+        )
     return number
 
 

@@ -44,8 +44,8 @@ class KeyPlacer:
         self._reason = ""
         if declared is None and sample is None:
             self._reason = (
-                "The topic's records can't be read, so keys were placed by Murmur2, Java's default. If its writers use"
-                f" another partitioner, set {_DECLARE}"
+                "The topic's records can't be read, so keys were placed by Murmur2, Java's default. If the topic's "
+                f"producers use another partitioner, set {_DECLARE}"
             )
         elif declared is None and self._seen:
             self._fitting, self._reason = self._infer()
@@ -70,10 +70,13 @@ class KeyPlacer:
             for former in range(1, self._count):
                 if all(hashed % former == at for hashed, at in missed[partitioner]):
                     return [partitioner], (
-                        f"Keys were placed by {partitioner}. Some in the topic are where it puts them with"
-                        f" {format_count(former, 'partition')}, so older records of a key may be in another partition"
+                        f"Keys were placed by {partitioner}. Some existing records were placed when the topic had "
+                        f"{format_count(former, 'partition')}, so older records of a key may be in another partition"
                     )
-        return [], "No known partitioner fits the topic's keys, so each key went to the partition that has it already"
+        return [], (
+            "No known partitioner matches the topic's records, so each key was written to the partition that "
+            "already contains it"
+        )
 
     def find(self, key: bytes) -> int | None:
         """The partition of a key; None if that can't be told."""
@@ -95,8 +98,9 @@ class KeyPlacer:
             raise ValueError("the Topic's partitioner is Custom: set --partition for this key")
         if partition is None:
             raise ValueError(
-                "the keys in the topic don't show which partitioner its writers use, so this key may go to another"
-                f" partition than its earlier records: set {_DECLARE}, or --partition (topic search --key shows it)"
+                "the keys in the topic don't show which partitioner its producers use, so this record might go to a "
+                f"different partition than earlier records with the same key: set {_DECLARE}, or --partition (topic "
+                "search --key shows the partition)"
             )
         if is_tombstone and partition not in (seen := self._seen.get(key, {partition})):
             raise ValueError(
@@ -106,7 +110,10 @@ class KeyPlacer:
         if self._count > 1 and self._reason:
             self.notes[self._reason] = None
         if any(self._hash(key, partitioner) % self._count != partition for partitioner in self._fitting[1:]):
-            few = "The topic has too few keys to show its writers' partitioner, so Murmur2, Java's default, was assumed"
+            few = (
+                "The topic has too few keys to show which partitioner its producers use, so Murmur2, Java's "
+                "default, was assumed"
+            )
             self.notes[f"{few}. To be sure, set {_DECLARE}"] = None
         if self._seen.get(key, {partition}) != {partition}:
             elsewhere = "A key has earlier records in another partition, which its new record doesn't replace or delete"

@@ -81,7 +81,7 @@ class ObjectSummary(JsonView):
 def summarise_object(body: Body, now: datetime) -> ObjectSummary:
     """Whether an object of any kind is ready, and its troubles."""
     condition = ready_condition(body)
-    own = ObjectTrouble("Waiting", "the operator hasn't looked at it yet")
+    own = ObjectTrouble("Waiting", "the operator hasn't processed it yet")
     others = []
     if condition:
         own = ObjectTrouble(condition.get("reason", Reason.READY.value), condition.get("message") or None)

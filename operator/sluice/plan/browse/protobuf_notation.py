@@ -21,7 +21,7 @@ _FIELD_MASK: Final = "google.protobuf.FieldMask"
 def encode_protobuf(descriptor: Any, data: Any) -> bytes:
     """The payload of parsed JSON, as a message of this type. Raises MisfitError."""
     if not isinstance(data, dict):
-        raise MisfitError("it isn't an object of JSON")
+        raise MisfitError("it isn't a JSON object")
     message: Any = message_factory.GetMessageClass(descriptor)()
     try:
         _fill(message, data)
@@ -51,7 +51,7 @@ def _fill(message: Any, data: Any) -> None:
         elif _has_own_json(descriptor) or name == _FIELD_MASK:
             json_format.ParseDict(data, message)
         elif not isinstance(data, dict):
-            raise TypeError("an object of JSON is needed")
+            raise TypeError("a JSON object is required")
         elif name == _ANY:
             json_format.ParseDict(data, message, descriptor_pool=descriptor.file.pool)
         else:

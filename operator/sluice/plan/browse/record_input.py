@@ -31,10 +31,12 @@ _FIELDS: Final = {"partition", "offset", "time", "timestamp", "headers", "deadLe
     for name in ("key", "value")
     for end in ("", "Form", "Base64", "SchemaId", "SchemaVersion", "Note", "Types")
 }
-_SHAPE: Final = '--input json takes a record a line, such as {"key": "a", "value": "b"}, as topic tail -o json prints'
+_SHAPE: Final = (
+    '--input json expects one record on each line, such as {"key": "a", "value": "b"}, as topic tail -o json prints'
+)
 _MISREAD: Final = re.compile(r"[\0\ud800-\udfff]")
 """Characters that come of reading bytes in another encoding than theirs."""
-_NOT_TEXT: Final = "it isn't text in UTF-8: save it in that encoding, or give bytes with --input json"
+_NOT_TEXT: Final = "the input isn't valid UTF-8: save it in that encoding, or specify bytes with --input json"
 
 
 class InputLineError(Exception):
@@ -82,7 +84,7 @@ class LineSplitter:
             self._count += 1
             line = line.removesuffix("\r").removeprefix("\ufeff")  # files that were joined have several marks
             if "\r" in line:
-                raise InputLineError(self._count, "it has a carriage return inside: end each line with LF or CRLF")
+                raise InputLineError(self._count, "it contains a carriage return: end each line with LF or CRLF")
             if _MISREAD.search(line):
                 raise InputLineError(self._count, _NOT_TEXT)
             yield self._count, line
@@ -158,12 +160,14 @@ class RecordParser:
         as_bytes = f'set "{name}Form": "hex", and leave out 0x' if self._flags.is_json else "add --hex"
         as_text = f'If you mean the text, set "{name}Form": "text" with --input json'
         if looks_like_hex(text) and self._has_bytes[name]:
-            raise ValueError(f"the {name} would be written as text, and the topic has bytes: {as_bytes}. {as_text}")
+            raise ValueError(
+                f"the {name} would be written as text, but the topic contains binary data: {as_bytes}. {as_text}"
+            )
         if name == "key" and self._binary_key:
             example = format_hex(self._binary_key[:32])
             raise ValueError(
-                f"the key is text, and the topic's keys are bytes, such as {example}: give it so, and {as_bytes}."
-                f" {as_text}"
+                f"the key is text, but the topic's keys are binary, such as {example}. To write the key in that form, "
+                f"{as_bytes}. {as_text}"
             )
         if looks_like_hex(text):
             self.notes[f"A {name} that begins with 0x was written as text. For bytes, {as_bytes}"] = None
@@ -187,7 +191,7 @@ class RecordParser:
                     raise ValueError(f"the {name} is refused: {error}. {remedy}") from None
                 headers = [header for header in headers if header[0] != frame_header or not finder.framed]
             elif given is not None and name == "key" and self._framed_keys:
-                raise ValueError("the topic's keys have a schema that isn't known: give the key as 0x…, with --hex")
+                raise ValueError("the topic's keys use an unknown schema: write the key as 0x…, with --hex")
             parts.append(_to_bytes(given))
         timestamp = fields.get("timestamp")
         timestamp = -1 if timestamp is None and "timestamp" in fields else timestamp
@@ -212,7 +216,7 @@ class RecordParser:
             note = "Bytes were taken from keyBase64 and valueBase64. Without a schema, a changed value is ignored"
             self.notes[note] = None
         elif has_both and shown != export_value(fields[name]):
-            raise ValueError(f"{name} differs from the bytes in {name}Base64: remove the one that isn't meant")
+            raise ValueError(f"{name} differs from the bytes in {name}Base64: remove one of the two fields")
 
 
 def _refuse(slip: str | None) -> None:
@@ -237,14 +241,17 @@ def _parse_fields(line: str) -> dict[str, Any]:
     except MisfitError as error:
         raise ValueError(slips.describe_unfinished(line) or f"{error}. {_SHAPE}") from None
     if not isinstance(fields, dict) or fields.keys().isdisjoint({"value", "valueBase64"}):
-        raise ValueError(f"it has no field value. {_SHAPE}")
+        raise ValueError(f"it has no value field. {_SHAPE}")
     if unknown := sorted(fields.keys() - _FIELDS):
         raise ValueError(f"its field {unknown[0]!r} is unknown. {_SHAPE}")
     for name in ("partition", "timestamp"):
         if (number := fields.get(name)) is not None and not (type(number) is int and 0 <= number < 2**63):
             raise ValueError(f"{name} has to be a whole number, and at least 0")
     if fields.get("time") is not None and fields.get("timestamp") is None:
-        raise ValueError("time only shows timestamp: set that in Unix milliseconds, or remove both for the present")
+        raise ValueError(
+            "the time field is only for display: set timestamp in Unix milliseconds, or remove both fields to "
+            "use the current time"
+        )
     headers = fields.get("headers") or []
     if not isinstance(headers, list) or not all(
         isinstance(h, dict) and isinstance(h.get("name"), str) for h in headers

@@ -11,7 +11,7 @@ from typing import Final
 from sluice.plan.times import FIRST_TIME, format_rfc3339
 
 TOMBSTONE_ADVICE: Final = 'To write a tombstone, give {"key": "…", "value": null} with --input json'
-_AS_MEANT: Final = "If you mean it, give it as a string with --input json"
+_AS_MEANT: Final = "If this is intended, pass it as a string with --input json"
 _NULLS: Final = ("null", "NULL", "<null>")
 """The ways in which other tools print a missing key or value."""
 _PRINTED_LINE: Final = re.compile(r"(\d{4}-\d\d-\d\dT[\d:.]+Z|no time)  \d+:\d+  key=")
@@ -26,7 +26,10 @@ def describe_unfinished(text: str) -> str | None:
     """The refusal of a document that goes on in the next line."""
     text = text.strip()
     if _XML_DECLARATION.fullmatch(text):
-        return "its XML goes on in the next line, and each line becomes a record: put each document into one line"
+        return (
+            "the XML document continues on the next line, but each line becomes a separate record: put each "
+            "document into one line"
+        )
     if not text.startswith(("{", "[")):
         return None
     try:
@@ -34,8 +37,8 @@ def describe_unfinished(text: str) -> str | None:
     except json.JSONDecodeError as error:
         if error.pos == len(text):
             return (
-                "its JSON goes on in the next line, and each line becomes a record: put each document into one line,"
-                " as jq -c . does (jq -c '.[]' for the items of a list)"
+                "the JSON document continues on the next line, but each line becomes a separate record: put each "
+                "document into one line, as jq -c . does (jq -c '.[]' for the items of a list)"
             )
     except (ValueError, RecursionError):  # a number or a nesting beyond Python's limits shows no slip
         return None
@@ -45,9 +48,9 @@ def describe_unfinished(text: str) -> str | None:
 def describe_wrong_input(line: str, *, has_key: bool) -> str | None:
     """The refusal of a plain line that describes a record, or that has a shell's quotes around it."""
     if _PRINTED_LINE.match(line):
-        return "it is a line as topic tail prints it for people: use topic tail -o json, and --input json here"
+        return "it looks like the human-readable output of topic tail: use topic tail -o json, and --input json here"
     if line.startswith("'") and line.rstrip().endswith("}'") and "{" in line:
-        return f"it has a shell's quotes around it, which cmd.exe doesn't remove: leave them out. {_AS_MEANT}"
+        return f"it is enclosed in shell quotes, which cmd.exe doesn't remove: omit the quotes. {_AS_MEANT}"
     fields = None
     if line.startswith("{") and '"value"' in line:
         with suppress(ValueError, RecursionError):
@@ -55,7 +58,7 @@ def describe_wrong_input(line: str, *, has_key: bool) -> str | None:
     if isinstance(fields, dict):
         is_printed = fields.keys() >= {"partition", "offset", "keyForm", "valueForm"}
         if is_printed or (not has_key and fields.keys() == {"key", "value"} and fields["value"] is None):
-            return "it describes a whole record, and would become the value of another: add --input json"
+            return "it describes a complete record, but would be written as the value of a record: add --input json"
     return None
 
 
@@ -66,7 +69,7 @@ def describe_cut_key(line: str, key: str, separator: str) -> str | None:
     with suppress(ValueError, RecursionError):
         if (end := _DECODER.raw_decode(line)[1]) > len(key):
             if not line[end:].strip():
-                return "it is one document of JSON, and has no key before it: add one, or leave out --key-separator"
+                return "it is a JSON document without a key before it: add a key, or omit --key-separator"
             return (
                 f"its key is JSON, and would be cut at the {separator!r} inside: choose a separator that keys don't"
                 r" have, such as --key-separator '\t' for a tab"
@@ -80,7 +83,10 @@ def describe_doubtful_key(key: str) -> str | None:
         what = f"the text {key}" if key else "empty"
         return f"the key is {what}, which isn't the same as no key: set a key, or none at all. {_AS_MEANT}"
     if key != key.strip().strip("\ufeff"):
-        return f"the key {json.dumps(key)} has a blank or an invisible character at an end: remove that. {_AS_MEANT}"
+        return (
+            f"the key {json.dumps(key)} starts or ends with a space or an invisible character: remove that "
+            f"character. {_AS_MEANT}"
+        )
     return None
 
 
@@ -93,7 +99,7 @@ def describe_wrong_unit(number: float, unit: str, per_second: int) -> str | None
                 for rate in (per_second, size)
             )
             return (
-                f"{number} looks like {name}, but as {unit} it is {written}; give the time that you mean as text,"
+                f"{number} looks like {name}, but as {unit} it is {written}; write the intended time as a string,"
                 f' such as "{meant}"'
             )
     return None
@@ -104,4 +110,6 @@ def describe_false_tombstone(value: str) -> str | None:
     if value.strip() and value.strip() not in _NULLS:
         return None
     what = f"the text {value.strip()}" if value.strip() else "empty"
-    return f"the value is {what}, which is no tombstone, and deletes nothing. {TOMBSTONE_ADVICE}. {_AS_MEANT}"
+    return (
+        f"the value is {what}, which isn't a tombstone, so it wouldn't delete the key. {TOMBSTONE_ADVICE}. {_AS_MEANT}"
+    )

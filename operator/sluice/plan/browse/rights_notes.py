@@ -9,7 +9,7 @@ from sluice.plan.browse.user_combination import MOST_USERS
 from sluice.plan.browse.user_rights import KafkaRight, UserAcls
 from sluice.plan.text import format_count, join_some, name_items
 
-ADD_RIGHTS: Final = "To see more, add the missing rights to the ACLs of a User."
+ADD_RIGHTS: Final = "To see more, add the missing permissions to the ACLs of a User."
 
 
 def as_sentence(text: str) -> str:
@@ -25,11 +25,11 @@ def describe_denial(identity: str | None, right: KafkaRight, effects: Sequence[s
         is_cut: whether there were too many Users to ask them all.
     """
     if identity is not None:
-        cause = f"{identity} lacks the right {right.describe_lack()}"
+        cause = f"{identity} is missing the permission {right.describe_lack()}"
     elif is_cut:
-        cause = f"none of the Users that Sluice asked has the right {right}"
+        cause = f"none of the Users that Sluice tried has the permission {right}"
     else:
-        cause = f"you can use no User that has the right {right}"
+        cause = f"none of the Users that you can use has the permission {right}"
     return f"{cause}, so {', and '.join(effects)}" if effects else cause
 
 
@@ -39,19 +39,19 @@ def recommend_users(namespace: str, users: Sequence[UserAcls], right: KafkaRight
     for user in users:
         own, of_topics = user.cover(right.operation, right.resource, names), user.cover("Describe", "Topic", topics)
         if (own.possible.bit_count(), of_topics.possible.bit_count()) == (len(names), len(topics)):
-            return f"User {namespace}/{user.name} has that right: choose it with --user"
+            return f"User {namespace}/{user.name} has that permission: choose it with --user"
     others = name_items("User", [f"{namespace}/{user.name}" for user in users], "have")
-    return f"{others} that right on some of them" if users else None
+    return f"{others} that permission on some of them" if users else None
 
 
 def describe_obstacles(obstacles: Sequence[str]) -> str:
     """The reasons that Users which would show more can't be used."""
-    return f"{format_count(len(obstacles), 'User')} with more rights can't be used: {join_some(obstacles)}"
+    return f"{format_count(len(obstacles), 'User')} with more permissions can't be used: {join_some(obstacles)}"
 
 
 def describe_left_out_users(count: int) -> str:
     """The note of a view for which there are too many Users."""
     return (
-        f"Sluice combines at most {MOST_USERS} Users, and left out {count:,} more. To see everything, create one User"
-        " with the rights on all topics and groups"
+        f"Sluice combines the views of at most {MOST_USERS} Users, and skipped {count:,} more. To see everything, "
+        "create one User with permissions for all topics and groups"
     )

@@ -82,7 +82,7 @@ def _suggest(subject: str, words: Sequence[str], parts: Sequence[DecodedPart]) -
             missing = "key == null" if subject == "--key" else f"null in headersHex[?{subject!r}].orValue([])"
             return f'. To find those that are null, use --where "{missing}"'
         if any(part.form is DataForm.TEXT and word == f'"{part.data}"' for part in parts):
-            return ". The quotes that are shown aren't part of the text: leave them out"
+            return ". The quotes in the output aren't part of the text, so omit them"
         for part in parts:
             if part.form is DataForm.TEXT and _simplify(part.data) == _simplify(word):
                 return f". Did you mean {_cut(format_key(part))}?"
@@ -91,7 +91,7 @@ def _suggest(subject: str, words: Sequence[str], parts: Sequence[DecodedPart]) -
         if binary and (meant := _guess_bytes(word, {len(value) for value in binary})):
             return f". Did you mean {format_hex(meant)}?"
         if binary:
-            return ". Give bytes as 0x…"
+            return ". Write bytes as 0x…"
     return ""
 
 

@@ -74,7 +74,7 @@ def _encode_key(key: str, finder: VersionFinder, sample: Sequence[RawRecord]) ->
     encodings = list_encodings(key, finder, with_bare=has_id_in_header)
     if not encodings and not looks_like_hex(key):
         raise ValueError(
-            f"--key {key} fits no version of the {finder.current.text.format} schema of this topic's keys: give the key"
-            " as topic tail shows it, in JSON or as 0x…"
+            f"--key {key} doesn't match any version of the {finder.current.text.format} schema of this topic's keys: "
+            "write the key as topic tail shows it, in JSON or as 0x…"
         )
     return encodings

@@ -12,7 +12,7 @@ from sluice.plan.replay.position.expression_problems import ProblemCount, descri
 from sluice.plan.text import format_count
 from sluice.plan.times import format_ms
 
-OTHER_SCHEMAS: Final = "a replay may read schemas that this command doesn't know, and select more records"
+OTHER_SCHEMAS: Final = "a replay may have access to schemas that this command doesn't, so it may select more records"
 """The note of a search that lacked some schemas, and couldn't judge some records."""
 ALL_CAUSES: Final = "All"
 
@@ -80,8 +80,8 @@ class SearchProgress:
         if not self.mismatched:
             return []
         return [
-            f"in {format_count(self.mismatched, 'record')}, the expression compares values of different types, which"
-            f" are never equal, such as at {self.first_mismatch}"
+            f"in {format_count(self.mismatched, 'record')}, the expression compares values of different types, which "
+            f"are never equal. An example is at {self.first_mismatch}"
         ]
 
     def list_gaps(self) -> list[str]:
@@ -94,12 +94,12 @@ class SearchProgress:
         if self.expired:
             gaps.append("the range may have had more matches among the records that Kafka has deleted")
         if self.pinned:
-            gaps.append("the range may have more matches behind the start of an open transaction")
+            gaps.append("the range may have more matches after the start of an open transaction")
         if self.unjudged:
             gaps.append(
-                f"the expression can't be evaluated for {format_count(self.unjudged, 'record')}:"
-                f" {describe_causes(self.problems)}. One is at {self.first_unjudged}. Such records are left out:"
-                f" topic search --unevaluated {ALL_CAUSES} lists them"
+                f"the expression can't be evaluated for {format_count(self.unjudged, 'record')}: "
+                f"{describe_causes(self.problems)}. An example is at {self.first_unjudged}. Such records are left "
+                f"out: topic search --unevaluated {ALL_CAUSES} lists them"
             )
         return gaps
 
@@ -131,7 +131,7 @@ def parse_unevaluated(text: str | None, selection: SearchSelection) -> str | Non
         *(problem.value for problem in ExpressionProblem if problem is not ExpressionProblem.DIFFERENT_TYPES),
     ]
     if (cause := next((cause for cause in causes if cause.lower() == text.lower()), None)) is None:
-        raise ValueError(f"--unevaluated {text} is no cause: set one of {', '.join(causes)}")
+        raise ValueError(f"--unevaluated {text} is not a known cause: set one of {', '.join(causes)}")
     return cause
 
 

@@ -96,7 +96,7 @@ class SearchSelection:
             raise ValueError("--text is empty, or isn't UTF-8: set the characters that values have to contain")
         for flag, value in self.list_flags():
             if re.search("[\ud800-\udfff]", value):
-                raise ValueError(f"{flag} isn't UTF-8: a selection compares text")
+                raise ValueError(f"{flag} isn't valid UTF-8, which is required because it is compared as text")
             if (not value and flag != "--key") or (flag == "--header" and value.startswith("=")):
                 raise ValueError(f"{flag} {'has no name' if value else 'is empty'}: set it, or leave the flag out")
         words = (
@@ -106,7 +106,9 @@ class SearchSelection:
             self.text or "",
         )
         if self.hex and not any(map(self.is_bytes, words)):
-            raise ValueError("--hex is set, and no key, header's value or text begins with 0x: add that to the bytes")
+            raise ValueError(
+                "--hex is set, but no key, header value or text starts with 0x: write the bytes with a 0x prefix"
+            )
         if self.where and self.cel != self.where:
             _check_cel(self.where)  # by itself, since `a) || (b` would be valid in parentheses
         keys: dict[str, Any] = {
@@ -147,9 +149,9 @@ class SearchSelection:
         is_anchored = has_text or (self.key_regex or "").startswith(("^", "\\A"))
         if is_anchored and schema is not None and schema.key_framing == "Confluent":
             raise ValueError(
-                "this topic's keys have a schema id (spec.schema.keyFraming), and a selection compares a key's bytes,"
-                " not the key as it is shown: use --key-regex without ^, which finds a text anywhere in the key, or"
-                " give the bytes that topic tail shows, as in --hex --key 0x…"
+                "this topic's keys start with a schema ID (spec.schema.keyFraming), and a selection compares the raw "
+                "bytes of a key, not the decoded key: use --key-regex without ^, which finds a text anywhere in the "
+                "key, or specify the bytes that topic tail shows, as in --hex --key 0x…"
             )
 
     def check_fields(self, schema: Schema | None) -> str | None:
@@ -167,16 +169,19 @@ class SearchSelection:
         """A note if a key or a header's value looks like the bytes that ``topic tail`` shows, and is taken as text."""
         words = (*self.keys, *self.key_prefixes, *(header.partition("=")[2] for header in self.headers))
         word = None if self.hex else next(filter(looks_like_hex, words), None)
-        return word and f"{word} is compared as text: add --hex if you mean the bytes that topic tail shows so"
+        return word and f"{word} is compared as text: add --hex if you mean hexadecimal bytes"
 
     def describe_unseen_text(self, schema: Schema | None) -> str | None:
         """A note if values may be shown with ``text`` in them, although their bytes don't have it."""
         if not self.text or self.is_bytes(self.text):
             return None
         if schema is not None and schema.format != "JSONSchema":
-            return f"--text sees only the strings of {schema.format}: use --where for numbers and enums"
+            return f"--text finds only the strings in {schema.format} values: use --where for numbers and enums"
         if _WRITTEN_IN_SEVERAL_WAYS.search(self.text):
-            return "--text compares bytes, and JSON may have other spaces or escapes than are shown: --where finds all"
+            return (
+                "--text compares bytes, and the stored JSON may contain different spaces or escapes than the "
+                "output shows: --where finds all such records"
+            )
         return None
 
 

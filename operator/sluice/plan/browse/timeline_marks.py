@@ -40,7 +40,7 @@ class MarkPlacer:
             lag = sum(curve.end - at for curve, at in behind)
             detail = f"{format_count(lag, 'offset')} before the end" if lag else "at the end"
             if missing := len(self.curves) - len(known):
-                detail += f", without a position in {format_count(missing, 'partition')}"
+                detail += f", without a committed offset in {format_count(missing, 'partition')}"
             times = [curve.time_at(at) for curve, at in behind] or [max(c.time_at(at) for c, at in known)]
             yield self.place(kind, name, detail, times)
 

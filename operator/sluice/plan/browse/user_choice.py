@@ -75,8 +75,8 @@ def describe_missing_user(namespace: str, cluster: str, need: KafkaNeed, obstacl
         acl += ', {resource: Group, name: "*", operations: [Describe]}'
     why = f" ({join_some(obstacles)})" if obstacles else ""
     return (
-        f"you can use no User of {cluster} in namespace {namespace} that may {need}{why}. Create a User with"
-        f" acls: [{acl}], or name one with --user [NAMESPACE/]NAME"
+        f"namespace {namespace} has no User of {cluster} that you can use and that may {need}{why}. Create a User "
+        f"with acls: [{acl}], or specify one with --user [NAMESPACE/]NAME"
     )
 
 

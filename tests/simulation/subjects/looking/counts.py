@@ -94,7 +94,7 @@ class Counts(Subject):
         wrong = sum(
             max(0, count - sum(bars[index : index + late + 1])) for index, count in enumerate(dated[: -late or None])
         )
-        if wrong > late * len(times) / 4 and "drawn too late" not in notes:
+        if wrong > late * len(times) / 4 and "shown later than their timestamps" not in notes:
             violate("a timeline's bars have the records of their time, or it says that they haven't", details)
 
 

@@ -94,8 +94,8 @@ def test_a_timeline_marks_the_groups_of_all_users_and_names_those_that_none_may_
     shop.kafka.commit("audit", {("nc-orders", 0): 1})
     add_group(shop, "audit", "nc-orders")
     assert read(shop, "topic timeline nc-orders")["notes"][0] == (
-        "You can use no User that has the right Describe on both group audit and topic nc-orders, so the timeline has"
-        " no mark for group audit."
+        "None of the Users that you can use has the permission Describe on both group audit and topic nc-orders, so"
+        " the timeline has no mark for group audit."
     )
     add_user(shop, "audit", [*allow("audit", ["Group"]), *allow("nc-orders", ["Topic"])])
     timeline = read(shop, "topic timeline nc-orders")
@@ -115,8 +115,8 @@ def test_a_timeline_marks_the_groups_of_all_users_and_names_those_that_none_may_
 def test_a_named_user_is_respected_and_the_error_names_one_that_would_work(shop, line):
     refused = run(shop, f"{line} --user nc-shipping")
     assert (refused.exit_code, refused.stdout) == (1, "")
-    assert "User shop/nc-shipping lacks the right" in refused.stderr
-    assert "User shop/nc-app has that right: choose it with --user" in refused.stderr
+    assert "User shop/nc-shipping is missing the permission" in refused.stderr
+    assert "User shop/nc-app has that permission: choose it with --user" in refused.stderr
 
 
 def test_a_named_user_that_may_not_write_is_told_of_one_that_may(shop, tmp_path):
@@ -124,7 +124,7 @@ def test_a_named_user_that_may_not_write_is_told_of_one_that_may(shop, tmp_path)
     (tmp_path / "lines").write_text("apples\n")
     for user in ("nc-app", "nc-shipping"):
         refused = run(shop, f"topic produce nc-orders --file {tmp_path / 'lines'} --user {user}")
-        assert (refused.exit_code, "User shop/till has that right" in refused.stderr) == (1, True)
+        assert (refused.exit_code, "User shop/till has that permission" in refused.stderr) == (1, True)
 
 
 def test_a_person_who_may_not_ask_the_operator_gets_the_lag_from_a_user_that_covers_the_group(shop):
@@ -141,7 +141,7 @@ def test_a_named_user_that_may_describe_the_topic_is_not_said_to_lack_both_right
     shop.kafka.commit("audit", {("nc-orders", 0): 1})
     add_group(shop, "audit", "nc-orders")
     note = read(shop, "topic timeline nc-orders --user nc-app")["notes"][0]
-    assert "nc-app lacks the right Describe on group audit or on topic nc-orders (it needs both), so" in note
+    assert "nc-app is missing the permission Describe on group audit or on topic nc-orders (it needs both), so" in note
 
 
 def test_offsets_that_no_single_user_may_see_are_unknown_rather_than_absent(shop):
@@ -166,7 +166,7 @@ def test_a_viewer_that_cannot_be_used_takes_nothing_away(shop, obstacle):
         shop.kafka.set_password("viewer", None)
     groups = read(shop, "group list", user="guest")
     assert [row["lag"] for row in groups["groups"]] == [3, 20]
-    assert f"1 User with more rights can't be used: viewer {obstacle}." in groups["notes"]
+    assert f"1 User with more permissions can't be used: viewer {obstacle}." in groups["notes"]
 
 
 def test_a_list_connects_as_a_bounded_number_of_users_and_says_so(shop):
@@ -178,7 +178,7 @@ def test_a_list_connects_as_a_bounded_number_of_users_and_says_so(shop):
     groups = read(shop, "group list")
     assert len(principals - {OPERATOR_PRINCIPAL}) == MOST_USERS
     assert sum(row["lag"] is not None for row in groups["groups"]) == MOST_USERS
-    assert f"at most {MOST_USERS} Users, and left out 4 more" in groups["notes"][-1]
+    assert f"at most {MOST_USERS} Users, and skipped 4 more" in groups["notes"][-1]
     assert "15 records" in run(shop, f"group show app{MOST_USERS + 1}.reader").stdout
 
     for name in ("wide", "wider"):  # each sees most when it is created, and gets no place

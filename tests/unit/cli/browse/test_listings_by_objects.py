@@ -42,7 +42,7 @@ def test_without_a_user_listings_have_the_objects_and_say_that_kafka_is_missing(
         ("letters", 2, None),
         ("orders", 2, None),
     ]
-    assert "only what Kubernetes knows" in listed.stderr
+    assert "only the information in Kubernetes" in listed.stderr
     assert "Create a User" in listed.stderr
 
     shown = shop.command("topic", "show", "shop/orders")
@@ -176,7 +176,7 @@ def test_a_user_shows_who_still_uses_a_former_login_and_its_present_limit():
     now = datetime(2026, 12, 3, 4, tzinfo=UTC)
     lines = [" ".join(line.split()) for line in _format_user(detail_user(body, now), now).splitlines()]
     assert "app~1 replaced 2d4h - in use, from 10.0.0.7" in lines
-    assert "Slowed: writes are limited to 2KiB/s on each broker now" in lines
+    assert "Slowed: writes are limited to 2KiB/s on each broker at the moment" in lines
     assert "Limits: writes 1MiB/s, on each broker" in lines
 
 

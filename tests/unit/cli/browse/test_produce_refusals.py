@@ -22,10 +22,10 @@ REGISTERED = AVRO | {"framing": "Confluent", "registry": "Register"}
 @pytest.mark.parametrize(
     ("spec", "status", "problem"),
     [
-        ({"delivery": "ExactlyOnce"}, {}, "demands transactions"),
-        ({"schema": AVRO}, {"schema": {"hash": "another"}}, "hasn't accepted its schema's definition"),
+        ({"delivery": "ExactlyOnce"}, {}, "requires transactions"),
+        ({"schema": AVRO}, {"schema": {"hash": "another"}}, "a schema definition that Sluice hasn't accepted"),
         ({"schema": {"format": "Avro", "framing": "Confluent", "registry": "Follow"}}, {}, "values can't be checked"),
-        ({"schema": REGISTERED}, {}, "hasn't accepted its schema's definition"),
+        ({"schema": REGISTERED}, {}, "a schema definition that Sluice hasn't accepted"),
     ],
 )
 async def test_a_topic_is_refused_before_kafka_is_asked(monkeypatch, tmp_path, spec, status, problem):

@@ -65,7 +65,7 @@ def test_marks_that_are_left_out_are_counted() -> None:
         (["--to", "snapshot:x"], "needs a time"),
         (["--from", "1h", "--to", "2h"], "isn't earlier than"),
         (["--from", "2026-01-01T10:00"], "time zone"),
-        (["--from", "yesterday"], "is no time"),
+        (["--from", "yesterday"], "is not a valid time"),
     ],
 )
 def test_a_bad_range_is_refused_before_connecting(flags: list[str], said: str) -> None:
@@ -92,4 +92,4 @@ def test_a_live_timeline_is_drawn_again_and_begins_with_what_it_lacks(monkeypatc
     monkeypatch.setattr(live, "make_console", lambda: Console(force_terminal=True, highlight=False, height=40))
     result = CliRunner().invoke(app, ["topic", "timeline", "orders", "-w"], catch_exceptions=False)
     assert not views
-    assert result.stdout.index("partition 1 is left out") < result.stdout.index("a bar")
+    assert result.stdout.index("partition 1 is left out") < result.stdout.index("per bar")

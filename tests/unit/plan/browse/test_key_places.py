@@ -35,7 +35,7 @@ def look_at(places, declared=None):
         ([(key, java(key)) for key in KEYS], java, ""),
         ([(key, librdkafka(key)) for key in KEYS], librdkafka, "by CRC32, which fits 40 of 40 keys"),
         ([*((key, librdkafka(key)) for key in KEYS), (b"customer-17", 4)], librdkafka, "fits 40 of 41 keys"),
-        ([(key, java(key, 3 if number % 2 else 6)) for number, key in enumerate(KEYS)], java, "with 3 partitions"),
+        ([(key, java(key, 3 if number % 2 else 6)) for number, key in enumerate(KEYS)], java, "had 3 partitions"),
         (None, java, "can't be read, so keys were placed by Murmur2"),
     ],
 )

@@ -71,12 +71,14 @@ def test_the_enums_of_a_key_keep_their_names(line):
 def test_an_edited_number_works_in_the_same_schema_and_is_refused_in_one_with_other_numbers(line):
     line["value"]["status"] = 2
     assert read_names(SOURCE, line)["status"] == "SENT"
-    with pytest.raises(InputLineError, match="status is 2, but the line is from a schema with other numbers"):
+    with pytest.raises(
+        InputLineError, match="status is 2, but the line comes from a schema that numbers this enum differently"
+    ):
         produce(RENUMBERED, line)
 
 
 def test_a_name_that_the_target_lacks_is_refused(line):
-    with pytest.raises(InputLineError, match="status is PAID, which the topic's schema lacks"):
+    with pytest.raises(InputLineError, match="status is PAID, which doesn't exist in the topic's schema"):
         produce(make_orders("NEW = 0; CANCELLED = 1; SENT = 2;"), line)
 
 

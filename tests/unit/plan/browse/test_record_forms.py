@@ -182,12 +182,12 @@ def test_damaged_values_and_lines_never_crash():
 @pytest.mark.parametrize(
     ("line", "problem"),
     [
-        ('{"carrier": "UA"}', "it has no field value"),
+        ('{"carrier": "UA"}', "it has no value field"),
         ('{"value": 1, "kee": "a"}', "'kee' is unknown"),
         ("}", "it isn't JSON"),
         ('{"value": "zz", "valueForm": "hex"}', "isn't valid hex"),
         ('{"value": {"a": 2}, "valueBase64": "eyJhIjogMX0="}', "value differs from the bytes in valueBase64"),
-        ('{"value": 1, "time": "2013-01-01T00:00:00Z"}', "time only shows timestamp"),
+        ('{"value": 1, "time": "2013-01-01T00:00:00Z"}', "the time field is only for display"),
         ('{"value": 1, "valueTypes": [1]}', "valueTypes has to be an object"),
         ('{"value": 1, "headers": {"a": "b"}}', "headers has to be a list"),
     ],
@@ -220,9 +220,9 @@ def test_a_short_first_line_is_not_kept_waiting():
 @pytest.mark.parametrize(
     ("second", "problem"),
     [
-        ("café\n".encode("latin-1"), "isn't text in UTF-8"),
-        ("appended\n".encode("utf-16-le"), "isn't text in UTF-8"),
-        (b"one\rtwo\r", "has a carriage return inside"),
+        ("café\n".encode("latin-1"), "isn't valid UTF-8"),
+        ("appended\n".encode("utf-16-le"), "isn't valid UTF-8"),
+        (b"one\rtwo\r", "contains a carriage return"),
     ],
 )
 def test_a_line_that_would_be_misread_is_refused_after_those_before_it(second, problem):

@@ -24,24 +24,28 @@ def parse(line, flags, schemas=None, sample=()):
 @pytest.mark.parametrize(
     ("line", "flags", "problem"),
     [
-        *((line, flags, "goes on in the next line.*jq -c") for line in ("{", "[ ") for flags in ({}, KEY, COLON, JSON)),
-        ('{"id": 17,', {}, "goes on in the next line"),
-        ('[{"id": 17}', {}, "goes on in the next line"),
-        ("order-17:{", COLON, "goes on in the next line"),
-        ('<?xml version="1.0"?>', {}, "its XML goes on"),
+        *(
+            (line, flags, "continues on the next line.*jq -c")
+            for line in ("{", "[ ")
+            for flags in ({}, KEY, COLON, JSON)
+        ),
+        ('{"id": 17,', {}, "continues on the next line"),
+        ('[{"id": 17}', {}, "continues on the next line"),
+        ("order-17:{", COLON, "continues on the next line"),
+        ('<?xml version="1.0"?>', {}, "the XML document continues"),
         ('{"id":17}:{"name":"Ann"}', COLON, "would be cut at the ':'.*choose a separator"),
         ('"a:b":1', COLON, "would be cut"),
-        ('{"name":"Ann"}', COLON, "has no key before it"),
-        *((line, COLON, "no tombstone.*--input json") for line in ("a:", "a:null", "a: NULL")),
-        ("null", KEY, "no tombstone"),
+        ('{"name":"Ann"}', COLON, "without a key before it"),
+        *((line, COLON, "isn't a tombstone.*--input json") for line in ("a:", "a:null", "a: NULL")),
+        ("null", KEY, "isn't a tombstone"),
         *((line, COLON, "isn't the same as no key") for line in (":b", "null:b")),
         ("b", {"key": ""}, "the key is empty"),
-        ("a : b", COLON, "has a blank"),
+        ("a : b", COLON, "starts or ends with a space"),
         *(("b", {"key": key}, "invisible character") for key in ("a\r", "\ufeffa")),
         ('{"key": "a", "value": null}', {}, "add --input json"),
         (PRINTED, {}, "add --input json"),
         ("2026-11-01T02:14:07.120Z  2:9035  key=a  b", {}, "use topic tail -o json"),
-        ("""'{"id": 17}' """, {}, "a shell's quotes"),
+        ("""'{"id": 17}' """, {}, "shell quotes"),
         ("0x1:b", COLON | {"hex": True}, "two hexadecimal digits"),
     ],
 )
@@ -51,7 +55,7 @@ def test_a_slip_is_refused_with_its_remedy(line, flags, problem):
 
 
 def test_indented_json_is_named_as_the_cause_in_a_topic_with_a_schema():
-    with pytest.raises(InputLineError, match="goes on in the next line"):
+    with pytest.raises(InputLineError, match="continues on the next line"):
         parse("{", {}, RecordSchemas(Schema("JSONSchema", "{}")))
 
 
@@ -77,10 +81,10 @@ def test_a_line_that_only_resembles_a_slip_is_written(line, flags, record):
 @pytest.mark.parametrize(
     ("line", "flags", "problem"),
     [
-        ("17:a", COLON, "keys are bytes, such as 0x0000000000000002.*add --hex"),
+        ("17:a", COLON, "keys are binary, such as 0x0000000000000002.*add --hex"),
         ("0x0000000000000011:a", COLON, "key would be written as text.*add --hex"),
         ("0xff", {}, "value would be written as text"),
-        ('{"key": "17", "value": null}', JSON, 'keys are bytes.*"keyForm": "hex"'),
+        ('{"key": "17", "value": null}', JSON, 'keys are binary.*"keyForm": "hex"'),
     ],
 )
 def test_text_is_refused_where_the_topic_has_bytes(line, flags, problem):

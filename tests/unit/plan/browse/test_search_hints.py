@@ -32,11 +32,11 @@ def make_sample(key, headers=APP):
         ({"keys": ["17"]}, (5).to_bytes(8), "keys look like 0x0000000000000005. Did you mean 0x0000000000000011?"),
         ({"keys": ["00000011"]}, (5).to_bytes(4), "Did you mean 0x00000011?"),
         ({"keys": [str(UUID(int=255))]}, bytes(16), f"Did you mean 0x{255:032x}?"),
-        ({"keys": ["a"]}, b"\xff", "Give bytes as 0x…"),
+        ({"keys": ["a"]}, b"\xff", "Write bytes as 0x…"),
         ({"keys": ["0xff"]}, b"\xff", "add --hex for these bytes"),
         ({"keys": ["0xff"], "hex": True}, b"\xfe", "keys look like 0xfe"),
         ({"keys": ["Order-1"]}, b'"order-1"', 'Did you mean "\\"order-1\\""?'),
-        ({"keys": ['"order 1"']}, b"order 1", "aren't part of the text: leave them out"),
+        ({"keys": ['"order 1"']}, b"order 1", "aren't part of the text, so omit them"),
         ({"keys": ["null"]}, b"a", 'use --where "key == null"'),
         (
             {"key_regex": "a"},
@@ -82,11 +82,11 @@ def test_a_key_with_a_schema_is_searched_in_each_version_that_it_fits():
     schemas = RecordSchemas(key=Schema("Avro", '"long"', "Confluent", 2, versions=versions))
     assert resolve_words(SearchSelection(["3"]), schemas, []).keys == ["0x000000000106", "0x000000000206"]
     assert "0x06" in resolve_words(SearchSelection(["3"]), schemas, make_sample(b"\6", [("__key_schema_id", b"")])).keys
-    with pytest.raises(ValueError, match="--key a fits no version"):
+    with pytest.raises(ValueError, match="--key a doesn't match any version"):
         resolve_words(SearchSelection(["a"]), schemas, [])
 
 
-@pytest.mark.parametrize(("keys", "refusal"), [(["0011"], "no key.* begins with 0x"), (["0x1"], "two hexadecimal")])
+@pytest.mark.parametrize(("keys", "refusal"), [(["0011"], "no key.* starts with 0x"), (["0x1"], "two hexadecimal")])
 def test_hex_without_valid_bytes_is_refused(keys, refusal):
     with pytest.raises(ValueError, match=refusal):
         SearchSelection(keys, hex=True).check()

@@ -43,7 +43,7 @@ def test_a_text_holds_beside_any_expression(where: str) -> None:
     [
         (SearchSelection(text=""), "--text is empty"),
         (SearchSelection(text="\udcff"), "isn't UTF-8"),
-        (SearchSelection(keys=["\udcff"]), "--key isn't UTF-8"),
+        (SearchSelection(keys=["\udcff"]), "--key isn't valid UTF-8"),
         (SearchSelection(key_prefixes=[""]), "--key-prefix is empty"),
         (SearchSelection(headers=["=a"]), "--header has no name"),
         (SearchSelection(key_share="20-10"), "--key-share 20-10 is empty"),

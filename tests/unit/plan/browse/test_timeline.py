@@ -87,7 +87,7 @@ def test_a_group_is_marked_at_the_partitions_in_which_records_wait() -> None:
     assert (spans([mark]), mark.detail) == ([("group", (3, 3))], "650 offsets before the end")
     assert spans(PLACER.mark_positions("group", "g", {0: 0, 1: 550})) == [("group", (2, 5))]
     (done,) = PLACER.mark_positions("group", "g", {0: 1000})
-    assert (done.outside, done.detail) == ("after", "at the end, without a position in 1 partition")
+    assert (done.outside, done.detail) == ("after", "at the end, without a committed offset in 1 partition")
     assert not [*PLACER.mark_positions("group", "g", {})]
 
 
