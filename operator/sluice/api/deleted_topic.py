@@ -38,7 +38,7 @@ class FormerTopic(Model):
 
 
 class DeletedTopicSpec(Model):
-    """The topic that stays in Kafka, and its deletion window."""
+    """The topic that is kept in Kafka, and its deletion window."""
 
     model_config = rules(
         cel(
@@ -50,44 +50,50 @@ class DeletedTopicSpec(Model):
     )
 
     cluster_ref: ClusterReference = Field(
-        description="The cluster that has the topic. Sluice acts on the DeletedTopic in the cluster's namespace. The DeletedTopic in the Topic's namespace is a copy, for information only."
+        description="The cluster that contains the topic. Sluice acts on the DeletedTopic in the cluster's namespace. "
+        "The DeletedTopic in the Topic's namespace is a copy, for information only."
     )
-    topic_name: TopicName = Field(description="Name in Kafka.")
+    topic_name: TopicName = Field(description="Name of the topic in Kafka.")
     topic_id: str = Field(
         max_length=30,
-        description="Kafka's id of the topic. Sluice never deletes a topic of the same name that has another id.",
+        description="Kafka's id of the topic. Sluice never deletes a topic with the same name and a different id.",
     )
     deleted_at: Timestamp = Field(description="When the Topic was deleted.")
     deleted_by: str | None = Field(default=None, description="User who deleted the Topic, if that was recorded.")
     window: Duration | None = Field(
         default=None,
-        description="Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If it"
-        " isn't set, the topic was retained: Sluice changes nothing in Kafka, and only remembers `floors`.",
+        description="Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If "
+        "it isn't set, the topic was retained, so Sluice changes nothing in Kafka and only keeps track of "
+        "`floors`.",
     )
     floors: list[Floor] = Field(
         default_factory=list,
         max_length=MAX_FLOORS,
-        description="Minimum retention times (`atLeast`) that retention classes have promised for the topic's records. The topic isn't deleted until these times have passed.",
+        description="Minimum retention times (`atLeast`) that retention classes guarantee for the topic's records. "
+        "The topic isn't deleted until these times have passed.",
     )
     at_most: Duration | None = Field(
         default=None,
-        description="`atMost` of the topic's retention class. If it is set, Kafka goes on deleting old records during the window.",
+        description="`atMost` of the topic's retention class. If it is set, Kafka continues to delete old records "
+        "during the deletion window.",
     )
     former: FormerTopic = Field(description="The Topic as it was when it was deleted.")
 
 
 class Restoration(Model):
-    """Details of the topic's restoration."""
+    """Details of the topic's restore."""
 
-    name: str = Field(description="Name of the Topic object that has restored the topic.")
+    name: str = Field(description="Name of the Topic object that restored the topic.")
     uid: str = Field(description="UID of that Topic.")
-    by: str | None = Field(default=None, description="User who requested the restoration.")
-    at: Timestamp = Field(description="When Sluice began to restore the topic.")
+    by: str | None = Field(default=None, description="User who requested the restore.")
+    at: Timestamp = Field(description="When Sluice started to restore the topic.")
     retention_ms: int | None = Field(
         default=None,
         description="Temporary `retention.ms` of the topic. It is high enough that Kafka deletes no record before the time in `until`.",
     )
-    until: Timestamp = Field(description="When the topic gets its own `retention.ms` back, and this object is deleted.")
+    until: Timestamp = Field(
+        description="When the topic returns to its own `retention.ms`, and this object is deleted."
+    )
     complete: bool = Field(
         default=False,
         description="Whether the groups' offsets and the topic's settings are restored, and producers may write again.",
@@ -98,25 +104,28 @@ class Restoration(Model):
 class DeletedTopicStatus(Status):
     """State of the deletion window, and the changes that Sluice undoes if the topic is restored."""
 
-    until: Timestamp | None = Field(default=None, description="When the window ends.")
-    remaining: str | None = Field(default=None, description="Time until the window ends, in its largest unit only.")
+    until: Timestamp | None = Field(default=None, description="When the deletion window ends.")
+    remaining: str | None = Field(
+        default=None, description="Time until the deletion window ends, in its largest unit only."
+    )
     stopped_at: Timestamp | None = Field(
         default=None,
-        description="Time since which no record has been written to the topic. The window counts from this time.",
+        description="Time since which no record has been written to the topic. The deletion window starts at this "
+        "time.",
     )
     end_offsets: int | None = Field(
         default=None, description="Sum of the partitions' end offsets at the time in `stoppedAt`."
     )
     denies_writes: bool = Field(default=False, description="Whether Sluice denies `Write` on the topic to all users.")
     settings: list[FormerSetting] = Field(
-        default_factory=list, description="Settings that Sluice has changed to keep the records, as they were before."
+        default_factory=list, description="Original values of the settings that Sluice changed to keep the records."
     )
     retention_paused_at: Timestamp | None = Field(
         default=None, description="Time since which Kafka's retention has been paused for the topic."
     )
     groups: int | None = Field(default=None, description="Number of consumer groups whose offsets are saved.")
     restored: Restoration | None = Field(
-        default=None, description="Details of the restoration. Present only once a Topic restores the topic."
+        default=None, description="Details of the restore. Present only after a Topic has started to restore the topic."
     )
 
 

@@ -22,14 +22,14 @@ class ErasureSpec(Model):
     """The key to erase, and its topic."""
 
     model_config = rules(
-        cel("self == oldSelf", "an Erasure can't be changed: delete it, and create another one"),
+        cel("self == oldSelf", "an Erasure can't be changed: delete it, and create a new one"),
         cel(
             "!self.topic.startsWith('__') && !self.topic.startsWith('sluice-')",
             "topic can't start with __ or sluice-: such topics are reserved for Kafka and Sluice",
         ),
     )
 
-    cluster_ref: ClusterReference = Field(description="The cluster that has the topic.")
+    cluster_ref: ClusterReference = Field(description="The cluster that contains the topic.")
     topic: TopicName = Field(
         description="Name of the topic in Kafka. If the Erasure isn't in the cluster's namespace, the Topic object must be"
         " in the same namespace as the Erasure."
@@ -38,13 +38,14 @@ class ErasureSpec(Model):
         min_length=1,
         max_length=253,
         pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
-        description=f"Secret of type `{SECRET_TYPE}` that has the record key, byte for byte, in its entry `{SECRET_KEY}`. Sluice"
-        " deletes the Secret when the Erasure has its result, or when the Erasure is deleted.",
+        description=f"Name of a Secret of type `{SECRET_TYPE}` whose entry `{SECRET_KEY}` contains the exact bytes of "
+        "the record key. Sluice deletes the Secret when the Erasure has a result, or when the Erasure is "
+        "deleted.",
     )
     allow_early_compaction: bool = Field(
         default=False,
-        description="Consent to lifting the topic's `min.compaction.lag.ms` during the erasure. Kafka then removes"
-        " superseded records of all keys, however young they are.",
+        description="Allows Sluice to override the topic's `min.compaction.lag.ms` during the erasure. Kafka then "
+        "removes the superseded records of all keys, including recent records.",
         json_schema_extra=omit_default(),
     )
 
@@ -87,23 +88,26 @@ class ErasurePlan(Model):
 
     hash: str = Field(description="Hash of this plan. Approvals refer to the plan by this hash.")
     cluster_id: str | None = Field(default=None, description="Id of the Kafka cluster that was searched.")
-    topic_id: str = Field(description="Kafka's id of the topic. It is empty if only archives have the topic.")
+    topic_id: str = Field(description="Kafka's id of the topic. Empty if the topic exists only in archives.")
     key_hmac: str = Field(
         description="HMAC-SHA-256 of the record key, computed with the namespace's Secret `sluice-erasure-hmac`."
     )
     method: ErasureMethod = Field(
         description="How the records are removed. `Compaction`: Sluice writes a tombstone, and Kafka compacts the topic. `Retention`: the records have to expire."
     )
-    searched_at: Timestamp = Field(description="Time up to which the search has seen all records.")
+    searched_at: Timestamp = Field(description="Time up to which the search covered all records.")
     ends: list[int] = Field(default_factory=list, description="Offset up to which each partition was searched.")
-    partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that have the key.")
+    partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that contain the key.")
     schema_ids: list[int] | None = Field(
         default=None,
-        description="Present if the Topic has `schema.keyFraming: Confluent`: the schema ids that were found in front of the key, and 0 if it was found without one. It is erased in all these forms.",
+        description="The schema ids that were found at the start of the key, and 0 if the key was found without an "
+        "id. The key is erased in all these forms. Present if the Topic sets `schema.keyFraming: "
+        "Confluent`.",
     )
     key_header: str | None = Field(
         default=None,
-        description="The header `__key_schema_id` of the key's records, in hexadecimal. Its tombstones have it too.",
+        description="The `__key_schema_id` header of the key's records, in hexadecimal. Sluice adds the same header "
+        "to the tombstones.",
     )
 
 
@@ -117,12 +121,12 @@ class RecordPlace(Model):
 class Compaction(Model):
     """Progress of compaction."""
 
-    started_at: Timestamp = Field(description="When the erasure began to change the topic.")
+    started_at: Timestamp = Field(description="When the erasure started to change the topic.")
     tombstones: list[RecordPlace] = Field(
-        default_factory=list, description="The first tombstone in each partition that has the key."
+        default_factory=list, description="The first tombstone in each partition that contains the key."
     )
     rolling_since: Timestamp | None = Field(
-        default=None, description="Since when `max.compaction.lag.ms` is lowered, so that Kafka closes the segment."
+        default=None, description="When Sluice lowered `max.compaction.lag.ms` to make Kafka close the segment."
     )
     rolled_at: Timestamp | None = Field(default=None, description="When Sluice last tried to close the segment.")
     awaited: RecordPlace | None = Field(
@@ -131,49 +135,60 @@ class Compaction(Model):
 
 
 class Copy(Model):
-    """Another place that may have the key. The erasure doesn't change it."""
+    """Another place that may contain the key. The erasure doesn't change it."""
 
-    where: str = Field(description="Name of the topic or object that may have the key.")
-    why: str = Field(description="How the key may have got there.")
+    where: str = Field(description="Name of the topic or object that may contain the key.")
+    why: str = Field(description="How the key may have reached that place.")
 
 
 class ErasureInArchive(Model):
-    """The erasure's part in one archive."""
+    """Progress of the erasure in one archive."""
 
     name: str = Field(description="Name of the Archive.")
     archive_id: str = Field(description="Id of the archive in the bucket.")
-    hidden_at: Timestamp | None = Field(default=None, description="Since when no reader gets the key's records.")
+    hidden_at: Timestamp | None = Field(
+        default=None, description="Time from which the key's records are hidden from all readers."
+    )
     amendments: int | None = Field(
-        default=None, description="Number of the archive's amendments that workers have to know to leave them out."
+        default=None,
+        description="Number of the archive's amendments that a worker must have read in order to skip the key's "
+        "records.",
     )
     unreadable_from: Timestamp | None = Field(
         default=None,
-        description="From when not even the root key opens the records. Sluice corrects it. It is missing while there is no date, as under a hold.",
+        description="Time from which the records can't be decrypted, even with the root key. Sluice updates it when "
+        "it changes. Unset while no date is known, for example during a hold.",
     )
-    destroyed: bool = Field(default=False, description="Whether the keys that opened the records are destroyed.")
-    note: str | None = Field(default=None, description="The reason for the date, or for its absence.")
+    destroyed: bool = Field(
+        default=False, description="Whether the encryption keys of the records have been destroyed."
+    )
+    note: str | None = Field(default=None, description="Explains the date, or why there is no date.")
 
 
 class ErasureResult(Model):
     """Outcome of the erasure."""
 
-    phase: ErasurePhase = Field(description="Phase in which the erasure has ended.")
+    phase: ErasurePhase = Field(description="Phase in which the erasure ended.")
     at: Timestamp = Field(description="When Sluice determined the result.")
-    message: str = Field(description="The result in words.")
+    message: str = Field(description="Human-readable description of the result.")
     left: list[RecordPlace] = Field(
         default_factory=list,
-        description="Records that remain: for each partition that still has the key, the position of the last record with it.",
+        description="Records that remain. For each partition that still contains the key, this is the offset of the "
+        "last record with the key.",
     )
     brokers: list[int] = Field(
         default_factory=list, description="Brokers whose replicas Sluice read to prove that the records are gone."
     )
     gone_by: Timestamp | None = Field(
         default=None,
-        description="In phase `Expiring`: time by which the records will be gone. Sluice corrects it when the topic keeps records for longer. It is missing while the topic's settings promise no date, as under a hold.",
+        description="In the `Expiring` phase, the time by which the records will be deleted. Sluice updates it if the "
+        "topic's retention is extended. Unset while the topic's settings guarantee no date, for example "
+        "during a hold.",
     )
     retention_from: Timestamp | None = Field(
         default=None,
-        description="In phase `Expiring`: the latest timestamp that the records' segments can get. Kafka counts `retention.ms` from it.",
+        description="In the `Expiring` phase, the latest timestamp that the segments with the records can reach. "
+        "Kafka measures `retention.ms` from this time.",
     )
     rewrite: str | None = Field(
         default=None,
@@ -185,18 +200,18 @@ class ErasureStatus(Status):
     """Plan, progress and proof of an erasure."""
 
     phase: ErasurePhase | None = Field(default=None, description="Phase of the erasure.")
-    plan: ErasurePlan | None = Field(default=None, description="What the search has found.")
+    plan: ErasurePlan | None = Field(default=None, description="Result of the search for the key.")
     approval: ReplayApproval | None = Field(
-        default=None, description="Approvals with which the erasure began, if it needed any."
+        default=None, description="Approvals with which the erasure started, if it needed any."
     )
     compaction: Compaction | None = Field(default=None, description="Progress of compaction.")
     former_settings: list[FormerSetting] = Field(
         default_factory=list,
         description="Settings of the topic that Sluice has lowered for the erasure, with the values that it restores afterwards.",
     )
-    archives: list[ErasureInArchive] = Field(default_factory=list, description="The archives that have the topic.")
-    result: ErasureResult | None = Field(default=None, description="What the erasure has achieved.")
-    copies: list[Copy] = Field(default_factory=list, description="Other places that may have the key.")
+    archives: list[ErasureInArchive] = Field(default_factory=list, description="The archives that contain the topic.")
+    result: ErasureResult | None = Field(default=None, description="Outcome of the erasure.")
+    copies: list[Copy] = Field(default_factory=list, description="Other places that may contain the key.")
 
 
 ERASURE: Final = Kind(

@@ -20,8 +20,10 @@ class Floor(Model):
     at_least: Duration = Field(description="`atLeast` of the class.")
     keep: Duration = Field(description="`keep` of the class.")
     earlier_consent: str | None = Field(
-        default=None, description="`allowShorterKeep` of the class when Sluice last looked. It lowers `keep` only once."
+        default=None,
+        description="`allowShorterKeep` of the class when Sluice last checked. Each confirmation lowers `keep` "
+        "only once.",
     )
     left_at: Timestamp | None = Field(
-        default=None, description="When the topic left the class. `atLeast` counts from then."
+        default=None, description="When the topic left the class. `atLeast` is measured from this time."
     )

@@ -8,7 +8,7 @@ from sluice.api.base import Model
 
 
 class FormerSetting(Model):
-    """A setting of the topic as it was before."""
+    """A setting of the topic as it was before Sluice changed it."""
 
     name: str = Field(description="Name of the setting.")
     value: str = Field(description="Value of the setting before Sluice changed it.")

@@ -43,16 +43,19 @@ class RetentionClass(Model):
     """Time for which topics keep records. Kafka counts from the timestamps that producers set."""
 
     model_config = rules(
-        cel(f"!{_READABLE} || {_KEEP} > 0", "keep has to be above zero: Kafka would delete every record"),
+        cel(
+            f"!{_READABLE} || {_KEEP} > 0",
+            "keep must be greater than zero, because Kafka would otherwise delete every record",
+        ),
         cel(
             f"!{_READABLE} || !has(self.atLeast) || {_AT_LEAST} < {_KEEP} || ({_AT_LEAST} == {_KEEP} && has(self.lateRecords) && self.lateRecords == 'Accept')",
-            "atLeast has to be below keep, because keep minus atLeast is how old a record may be when it is written. Raise "
-            "keep, or lower atLeast",
+            "atLeast must be less than keep, because keep minus atLeast is the maximum age of a record when it is "
+            "written. Raise keep, or lower atLeast",
         ),
         cel(
             f"!{_READABLE} || !has(self.atMost) || {_AT_MOST} > {_KEEP}",
-            "atMost has to be above keep, because Kafka deletes records some time after they are due. Raise atMost, or "
-            "lower keep",
+            "atMost must be greater than keep, because Kafka deletes records some time after they expire. Raise "
+            "atMost, or lower keep",
         ),
         cel("!has(self.lateRecords) || has(self.atLeast)", "lateRecords has no effect without atLeast: set both"),
     )
@@ -61,39 +64,48 @@ class RetentionClass(Model):
         pattern=_CLASS_NAME,
         max_length=63,
         json_schema_extra=pattern_message(
-            "name of a class may have lower-case letters, digits and - only, and can't start or end with a hyphen"
+            "name of a class can contain only lower-case letters, digits and hyphens, and can't start or end with a "
+            "hyphen"
         ),
-        description="Name of the class, for `spec.retention.class` of Topics.",
+        description="Name of the class, which Topics specify in `spec.retention.class`.",
     )
     keep: Duration = Field(
-        json_schema_extra=pattern_message(f"{NOT_A_DURATION}. To keep records for ever, set 1000y"),
-        description="Age at which Kafka may delete a record: `7y`, `2w`, `7d`, `1d12h`; `1000y` for ever. Sets `retention.ms`, and "
-        "`cleanup.policy` to `delete` unless the Topic sets it. With `compact` alone, it sets `min.compaction.lag.ms`, and the latest record of each key stays.",
+        json_schema_extra=pattern_message(f"{NOT_A_DURATION}. To keep records forever, set 1000y"),
+        description="Age at which Kafka may delete a record, such as `7y`, `2w`, `7d` or `1d12h`. Use `1000y` to keep "
+        "records forever. Sets `retention.ms`, and sets `cleanup.policy` to `delete` unless the Topic "
+        "specifies a policy. If the policy is only `compact`, it sets `min.compaction.lag.ms`, and the "
+        "latest record of each key is kept.",
     )
     at_least: Duration | None = Field(
         default=None,
-        description="Minimum time for which every record is kept after it was written. Turns off limits by size. Records that "
-        "Kafka would delete earlier, because of an old timestamp, are refused (`lateRecords`).",
+        description="Minimum retention: every record is kept for at least this time after it was written. Turns off "
+        "retention by size. Kafka rejects records whose timestamps are so old that they would be deleted "
+        "earlier (see `lateRecords`).",
     )
     at_most: Duration | None = Field(
         default=None,
-        description="Time after which a record is gone for certain, from brokers' disks as well. Kafka deletes whole "
-        "segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records are gone by this time. Compacted topics can't have it.",
+        description="Maximum retention: every record is deleted within this time, including from the brokers' disks. "
+        "Kafka deletes whole segments, so records outlast `keep`. Sluice sets `segment.ms` low enough to "
+        "meet this limit. Can't be used with compacted topics.",
     )
     late_records: LateRecords | None = Field(
         default=None,
-        description="What Kafka does with records whose timestamps are older than `keep` minus `atLeast`. `Refuse`, the "
-        "default with `atLeast`: the producer gets an error for the whole batch. `Accept`: Kafka takes them, and the "
-        "Topic's condition `FloorKept` reports those that may be gone before `atLeast` is over.",
+        description="What Kafka does with records whose timestamps are older than `keep` minus `atLeast`. With "
+        "`Refuse`, the default if `atLeast` is set, the producer receives an error for the whole batch. "
+        "With `Accept`, Kafka stores the records, and the Topic's `FloorKept` condition reports records "
+        "that may be deleted before `atLeast` has passed.",
     )
     deletion_window: Duration | None = Field(
         default=None,
-        description="Time for which a topic is kept, and can be restored, after its Topic with `deletionPolicy: Delete` "
-        "was deleted. Its producers are refused meanwhile.",
+        description="Time for which a topic is kept, and can be restored, after its Topic object with "
+        "`deletionPolicy: Delete` was deleted. Kafka rejects writes to the topic during this time.",
     )
     allow_shorter_keep: Duration | None = Field(
         default=None,
-        description="Consent to lowering `keep` to exactly this value. Kafka then deletes older records in the topics that already have this class. Set it together with the change of `keep`, or afterwards. It applies to that one change only. A topic that gets this class later needs its own consent (`allowShorterRetention`).",
+        description="Confirms that `keep` may be lowered to exactly this value. Kafka then deletes older records in "
+        "the topics that already use this class. Set it together with the change of `keep`, or "
+        "afterwards. It applies to that one change only. A topic that joins this class later needs its "
+        "own confirmation (`allowShorterRetention`).",
     )
 
     @property
@@ -119,19 +131,22 @@ class UntilConsumedBy(Model):
     groups: list[Annotated[str, Field(min_length=1, max_length=1000)]] = Field(
         min_length=1,
         max_length=20,
-        description="Ids in Kafka of the groups. If a group has no committed offset in a partition, all records of that partition count as unconsumed.",
+        description="Ids of the consumer groups in Kafka. If a group has no committed offset in a partition, all "
+        "records of that partition count as unconsumed.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     at_most: Duration = Field(
-        description="Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`. The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost` of the class."
+        description="Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`. The "
+        "sum of `keep` and this time becomes `retention.ms`, and must be less than `atMost` of the class."
     )
     while_disk_below: str | None = Field(
         default=None,
         max_length=8,
         pattern=r"^[1-9][0-9]?%$",
-        json_schema_extra=pattern_message("whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%"),
-        description="When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's "
-        "records that are older than `keep`, consumed or not. If this isn't set, disk usage has no effect.",
+        json_schema_extra=pattern_message("whileDiskBelow must be a whole percentage from 1% to 99%, such as 80%"),
+        description="Disk usage limit, such as `80%`. When a disk with a replica of a partition reaches it, Sluice "
+        "deletes the partition's records that are older than `keep`, even unconsumed records. If this "
+        "isn't set, disk usage has no effect.",
     )
 
     def cap_ms(self, keep: str) -> int:
@@ -151,8 +166,8 @@ class TopicRetention(Model):
         alias="class",
         min_length=1,
         max_length=63,
-        description="Retention class, one of `spec.retention.classes` of the MessagingCluster. `spec.config` can't set "
-        "what the class sets, except `cleanup.policy`.",
+        description="Name of a retention class in `spec.retention.classes` of the MessagingCluster. `spec.config` "
+        "can't contain settings that the class controls, except `cleanup.policy`.",
     )
     until_consumed_by: UntilConsumedBy | None = Field(
         default=None,
@@ -178,7 +193,9 @@ class AppliedRetention(Model):
     )
     earlier_consents: Annotated[dict[str, str], AfterValidator(normalize_settings)] | None = Field(
         default=None,
-        description="Consents to a shorter retention, in the Topic and in the class, that were set when the class was last applied. They don't apply to later changes, unless you remove them and set them again.",
+        description="Confirmations of a shorter retention, in the Topic and in the class, that were set when the "
+        "class was last applied. They don't apply to later changes, unless you remove them and set them "
+        "again.",
     )
 
     @property

@@ -41,7 +41,7 @@ def _is_a_day(until: str) -> str:
     try:
         end_of(until)
     except ValueError:
-        raise ValueError(f"the calendar has no day {until[:10]}: set another one") from None
+        raise ValueError(f"{until[:10]} isn't a valid date: set a date that exists") from None
     return until
 
 
@@ -70,18 +70,19 @@ class RetentionHoldSpec(Model):
         ),
     )
 
-    cluster_ref: ClusterReference = Field(description="The cluster that has the topics.")
+    cluster_ref: ClusterReference = Field(description="The cluster that contains the topics.")
     topics: list[TopicName] = Field(
         min_length=1,
         max_length=100,
-        description="Names in Kafka of the topics whose records are all kept.",
+        description="Kafka names of the topics to hold. All records of these topics are kept.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     reason: str = Field(min_length=1, max_length=1000, description="Reason for the hold, such as a case number.")
     until: Until | None = Field(
         default=None,
-        description="The last day of the hold, in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`."
-        " `T00:00:00Z`, which Kustomize adds to a date without quotes, means the whole day too. If it isn't set, the hold lasts until it is released.",
+        description="The last day of the hold in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`. "
+        "The time `T00:00:00Z`, which Kustomize adds to an unquoted date, also means the end of that day. "
+        "If this isn't set, the hold lasts until it is released.",
     )
 
 
@@ -94,7 +95,8 @@ class HeldTopic(Model):
         description="The topic's `cleanup.policy` before the hold. Sluice restores it when the hold ends."
     )
     overridden: bool = Field(
-        description="True if `cleanup.policy` was set on the topic itself. If false, the topic gets the cluster's default back when the hold ends."
+        description="True if `cleanup.policy` was set on the topic itself. If false, the topic returns to the "
+        "cluster's default when the hold ends."
     )
     denied: list[str] = Field(
         default_factory=list,
@@ -114,7 +116,7 @@ class RetentionHoldStatus(Status):
         default_factory=list,
         description="Operations on the cluster that Sluice denies to all users for as long as any topic is held.",
     )
-    held_since: Timestamp | None = Field(default=None, description="When the hold had taken full effect.")
+    held_since: Timestamp | None = Field(default=None, description="When the hold took full effect.")
     first_offsets: dict[str, int] = Field(
         default_factory=dict,
         description="For each topic, the sum of its partitions' first offsets at the time in `heldSince`. If the sum in Kafka rises above it, records were deleted, and Sluice reports the reason `HoldBroken`.",

@@ -49,9 +49,9 @@ RETENTION_KEYS: Final = frozenset({CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES
 UNCLEAN_ELECTION: Final = "unclean.leader.election.enable"
 """Configuration by which Kafka discards acknowledged records by itself, as soon as nobody is left who has them."""
 NO_UNCLEAN_ELECTION: Final = (
-    f"config {UNCLEAN_ELECTION} can only be false: with true, Kafka would lose acknowledged records without anybody's"
-    " decision. Remove it. To accept the loss for one partition, name the partition in spec.failover.uncleanElection of"
-    " the MessagingCluster; for an external cluster, use Kafka's own tools"
+    f"config {UNCLEAN_ELECTION} can only be false, because with true, Kafka could lose acknowledged records without "
+    "anyone approving the loss. Remove the setting. To accept the loss for one partition, list the partition in "
+    "spec.failover.uncleanElection of the MessagingCluster. On an external cluster, use Kafka's own tools"
 )
 _MIN_ISR: Final = "self.config['min.insync.replicas']"
 """As CEL sees it: a number or a text."""
@@ -92,7 +92,7 @@ class TopicSpec(Model):
         ),
         cel(
             "!has(self.deletionWindow) || self.deletionPolicy == 'Delete'",
-            "deletionWindow has no effect, because deletionPolicy is Retain, with which the topic is never deleted: set "
+            "deletionWindow has no effect, because deletionPolicy is Retain, which never deletes the topic: set "
             "deletionPolicy: Delete, or remove deletionWindow",
         ),
         cel(
@@ -104,9 +104,9 @@ class TopicSpec(Model):
             "!has(self.config) || !('min.insync.replicas' in self.config) || "
             f"(type({_MIN_ISR}) == string && !{_MIN_ISR}.matches('^[0-9]{{1,5}}([.]0)?$')) || "
             f"int(double({_MIN_ISR})) <= (has(self.replicas) ? self.replicas : {DEFAULT_REPLICAS})",
-            f"config min.insync.replicas is above replicas ({DEFAULT_REPLICAS} unless set): no more can be in "
-            "sync than there are (Kafka 4 takes the smaller number, older versions refuse writes with "
-            "acks=all); lower it, or raise replicas",
+            f"config min.insync.replicas is above replicas (default: {DEFAULT_REPLICAS}), so that many replicas can "
+            "never be in sync. Kafka 4 uses the smaller number, and older versions reject writes with acks=all. Lower "
+            "min.insync.replicas, or raise replicas",
             field_path=".config",
         ),
         cel(
@@ -117,10 +117,11 @@ class TopicSpec(Model):
         ),
     )
 
-    cluster_ref: ClusterReference = Field(description="The cluster that holds the topic.")
+    cluster_ref: ClusterReference = Field(description="The cluster that contains the topic.")
     topic_name: str | None = Field(
         default=None,
-        description="Name in Kafka. Default: the object's name. Letters, digits, `.`, `_` and `-`, at most 249 characters.",
+        description="Name of the topic in Kafka. Defaults to the object's name. It can contain letters, digits, `.`, "
+        "`_` and `-`, and at most 249 characters.",
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"topicName {NOT_A_TOPIC_NAME}"),
         min_length=1,
@@ -130,25 +131,28 @@ class TopicSpec(Model):
         default=None,
         ge=1,
         le=10_000,
-        description="Number of partitions. Can be raised, never lowered. If it isn't set, a topic that exists keeps its"
-        f" partitions, and a new one gets {DEFAULT_PARTITIONS}.",
+        description="Number of partitions. It can be raised, but not lowered. If it isn't set, an existing topic "
+        f"keeps its partitions, and a new topic is created with {DEFAULT_PARTITIONS}.",
     )
     allow_partitions: int | None = Field(
         default=None,
         ge=1,
         le=10_000,
-        description="Consent to raising `partitions` to exactly this number in a topic that was ever written to. From then on, keys go to other partitions, which breaks the order of each key across the change.",
+        description="Confirms that `partitions` may be raised to exactly this number. Required if the topic was ever "
+        "written to, because new records of a key may then go to a different partition, which breaks the "
+        "key's order.",
     )
     allow_partition_increase: bool = Field(
         default=False,
-        description="Consent to every increase of `partitions`, including an accidental one. Prefer `allowPartitions`.",
+        description="Allows every increase of `partitions`, including an accidental increase. Prefer "
+        "`allowPartitions`.",
     )
     replicas: int | None = Field(
         default=None,
         ge=1,
         le=32_767,
-        description=f"Replicas of each partition. Default: {DEFAULT_REPLICAS} for a new topic; a topic that exists"
-        " keeps its number.",
+        description="Number of replicas of each partition. If it isn't set, an existing topic keeps its replicas, and "
+        f"a new topic is created with {DEFAULT_REPLICAS}.",
     )
     config: TopicSettings = Field(
         default_factory=dict,
@@ -167,17 +171,24 @@ class TopicSpec(Model):
     )
     retention: TopicRetention | None = Field(
         default=None,
-        description="How long the topic keeps records. If this isn't set, `config` and the cluster's defaults decide.",
+        description="How long the topic keeps records. If this isn't set, `config` and the cluster's defaults apply.",
     )
     allow_shorter_retention: TopicSettings = Field(
         default_factory=dict,
         max_length=len(RETENTION_KEYS | TRIMMING_KEYS),
-        description="Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete records at once and permanently. Repeat the key and its new value here. Needed only if the topic was ever written to. The consent applies to exactly these values, and to no later ones. With `retention.untilConsumedBy`, the keys `keep`, `groups` and `whileDiskBelow` may need consent too; the Topic's condition says what to set. If the topic has a retention class, a consent applies to one change only: to use it again, remove it and set it again.",
+        description="Confirms values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete "
+        "records immediately and permanently. Repeat the key and its new value here. Required only if the "
+        "topic was ever written to. The confirmation applies to exactly these values. With "
+        "`retention.untilConsumedBy`, the keys `keep`, `groups` and `whileDiskBelow` may also need "
+        "confirmation, and the Topic's condition shows what to set. If the topic uses a retention class, "
+        "a confirmation applies to one change only. To use it again, remove it and set it again.",
         json_schema_extra={
             "x-kubernetes-validations": [
                 cel(
                     f"self.all(k, k in {sorted(RETENTION_KEYS | TRIMMING_KEYS)})",
-                    'allowShorterRetention accepts only the keys "retention.ms", "retention.bytes", "cleanup.policy", "keep", "groups" and "whileDiskBelow" (the last three are for spec.retention): other configuration needs no consent',
+                    'allowShorterRetention accepts only the keys "retention.ms", "retention.bytes", "cleanup.policy", '
+                    '"keep", "groups" and "whileDiskBelow" (the last three are for spec.retention). Other settings '
+                    "need no confirmation",
                 )
             ]
         },
@@ -188,41 +199,52 @@ class TopicSpec(Model):
     )
     deletion_window: Duration | None = Field(
         default=None,
-        description="With `deletionPolicy: Delete`: time for which the topic is kept, and can be restored, after this object"
-        " was deleted, such as `7d`. If its retention class has a window too, the longer window applies.",
+        description="With `deletionPolicy: Delete`, the time for which the topic is kept, and can be restored, after "
+        "this object was deleted, such as `7d`. If the retention class also sets a deletion window, the "
+        "longer window applies.",
     )
     allow_removal_of: str | None = Field(
         default=None,
         min_length=1,
         max_length=30,
-        description="Consent to removing data of a topic that Sluice didn't create for this object (see `status.origin`). Set it to the topic's id (`status.topicId`). The topic may then get fewer replicas, and is deleted with the object if `deletionPolicy` is `Delete`.",
+        description="Confirms that Sluice may remove data of a topic that it didn't create for this object (see "
+        "`status.origin`). Set it to the topic's id (`status.topicId`). Sluice may then lower the number "
+        "of replicas, and deletes the topic with the object if `deletionPolicy` is `Delete`.",
     )
     schema_: TopicSchema | None = Field(
         alias="schema",
         default=None,
-        description="Schema of the topic's values. Replays with `spec.validation` validate values with it; the "
-        "topic's own clients aren't checked.",
+        description="Schema of the topic's values. Replays with `spec.validation` validate values against it. It "
+        "isn't enforced for the topic's own clients.",
     )
     delivery: Delivery | None = Field(
         default=None,
-        description="The guarantee with which records are written. `AtLeastOnce` demands replication that survives the loss of a broker, and idempotent writers. `ExactlyOnce` also demands transactions. With `AtMostOnce`, a replay into the topic needs a consent. Sluice samples the log and reports writers that don't fit; brokers enforce nothing.",
+        description="The topic's delivery guarantee. `AtLeastOnce` requires idempotent producers, and replication "
+        "that survives the loss of a broker. `ExactlyOnce` also requires transactions. With `AtMostOnce`, "
+        "a replay into the topic needs a confirmation. Sluice samples the log and reports producers that "
+        "don't comply. Brokers don't enforce the guarantee.",
     )
     partitioner: Partitioner | None = Field(
         default=None,
-        description="How writers choose the partition of a key: `Murmur2` (Java's default), `CRC32` (librdkafka's), `FNV1a` (Sarama's) or `Custom`. Sluice samples the log and reports writers that don't fit. Copies with `partitioning: ByKey`, Redrives and `kubectl sluice topic produce` place keys by it.",
+        description="The partitioner that the topic's producers use: `Murmur2` (Java's default), `CRC32` "
+        "(librdkafka's default), `FNV1a` (Sarama's default) or `Custom`. Sluice samples the log and "
+        "reports producers that don't comply. Copies with `partitioning: ByKey`, Redrives and `kubectl "
+        "sluice topic produce` also use this partitioner.",
     )
     residency: list[Region] | None = Field(
         default=None,
         min_length=1,
         max_length=MAX_REGIONS,
-        description="Regions that the topic's data must stay within, by the names in `spec.regions` of clusters; "
-        "anywhere unless set. Sluice refuses replays that would copy records out of them: to a cluster "
-        "in another region or without `spec.regions`, or to a topic without the same limits.",
+        description="Regions that the topic's data must stay within, as listed in `spec.regions` of clusters. If this "
+        "isn't set, there is no restriction. Sluice rejects replays that would copy records to a cluster "
+        "in another region, to a cluster without `spec.regions`, or to a topic without the same "
+        "restriction.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     replay_policy: ReplayPolicy | None = Field(
         default=None,
-        description="Approvals that replays need if they write to this topic or copy its records elsewhere. The cluster's policy applies as well: the stricter policy wins.",
+        description="Approvals that replays need if they write to this topic or copy its records elsewhere. If the "
+        "cluster also has a replay policy, the stricter policy applies.",
     )
 
 
@@ -230,14 +252,16 @@ class DeletionRequest(Model):
     """The last request to delete a Topic."""
 
     by: str = Field(description="User who sent the request.")
-    at: Timestamp = Field(description="When the request came.")
+    at: Timestamp = Field(description="When the request was received.")
 
 
 class TopicStatus(Status):
     """Observed state of a topic."""
 
-    topic_name: str | None = Field(default=None, description="Name in Kafka.")
-    topic_id: str | None = Field(default=None, description="Kafka's id of the topic; a recreated topic has another.")
+    topic_name: str | None = Field(default=None, description="Name of the topic in Kafka.")
+    topic_id: str | None = Field(
+        default=None, description="Kafka's id of the topic. The id changes if the topic is deleted and created again."
+    )
     origin: TopicOrigin | None = Field(
         default=None,
         description="Whether Sluice created the topic for this object (`Created`) or found it in Kafka (`Adopted`). Missing if an earlier release of Sluice applied the object and didn't record this.",
@@ -255,17 +279,21 @@ class TopicStatus(Status):
     )
     verification: TopicVerification | None = Field(
         default=None,
-        description="The last full pass over the topic's records. A new value of the annotation `sluice.dev/verify` begins one, and so does `kubectl sluice topic verify`.",
+        description="The last full scan of the topic's records. To start a scan, run `kubectl sluice topic verify`, "
+        "or set the `sluice.dev/verify` annotation to a new value.",
     )
     retention: AppliedRetention | None = Field(
-        default=None, description="The retention class that the topic has in Kafka."
+        default=None, description="The retention class that is applied to the topic in Kafka."
     )
     retention_generation: int | None = Field(
         default=None,
-        description="Generation of the spec whose `allowShorterRetention` has been applied. If the topic keeps more after that, Sluice shortens its retention only when the spec has changed. Present only without a retention class.",
+        description="Generation of the spec whose `allowShorterRetention` has been applied. If the topic's retention "
+        "is raised in Kafka after that, Sluice shortens it again only when the spec has changed. Present "
+        "only without a retention class.",
     )
     shortening: Shortening | None = Field(
-        default=None, description="What a shorter retention would delete, while it waits for consent."
+        default=None,
+        description="What a shorter retention would delete. Present while the change is waiting for confirmation.",
     )
     retention_watch: RetentionWatch | None = Field(
         default=None,
@@ -280,7 +308,9 @@ class TopicStatus(Status):
     floors: list[Floor] = Field(
         default_factory=list,
         max_length=MAX_FLOORS,
-        description="Minimum retention times (`atLeast`) that the topic's present and former retention classes have promised. Until these times have passed, Sluice neither deletes the topic nor shortens its retention.",
+        description="Minimum retention times (`atLeast`) that the topic's current and previous retention classes "
+        "guarantee. Until these times have passed, Sluice doesn't delete the topic or shorten its "
+        "retention.",
     )
     config_keys: list[str] = Field(
         default_factory=list,
@@ -324,7 +354,8 @@ TOPIC: Final = Kind(
             " || (has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions)"
             " || (has(self.status) && has(self.status.partitions) ? self.spec.partitions >= self.status.partitions"
             " : !has(oldSelf.spec.partitions))",
-            "partitions can't be lowered below what the topic has, because Kafka can't remove partitions: create another topic, and copy the records with a ReplayJob",
+            "partitions can't be lower than the topic's current number, because Kafka can't remove partitions: create "
+            "another topic, and copy the records with a ReplayJob",
             field_path=".spec.partitions",
         ),
     ),

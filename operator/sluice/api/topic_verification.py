@@ -35,27 +35,32 @@ class SeenWriter(Model):
 
     producer_id: int | None = Field(
         default=None,
-        description="Producer id. Missing for all writers without idempotence together, and for those beyond the first 1,000.",
+        description="Producer id. Unset for the entry that combines all producers without idempotence, and for "
+        "producers beyond the first 1,000.",
     )
     kind: WriterKind = Field(description="`Plain` (without idempotence), `Idempotent` or `Transactional`.")
-    records: int = Field(description="Number of its records.")
-    example: OffsetInPartition = Field(description="One of its records; a misplaced one if there is any.")
+    records: int = Field(description="Number of records from this producer.")
+    example: OffsetInPartition = Field(
+        description="One of the producer's records. If any record is in the wrong partition, this is such a record."
+    )
     misplaced: int = Field(
-        description="Its records whose partition isn't the one that `spec.partitioner` chooses now. For `Custom`, or without that field, Sluice compares with `Murmur2`."
+        description="Number of the producer's records that aren't in the partition that `spec.partitioner` currently "
+        "selects. If that field is `Custom` or unset, Sluice compares with `Murmur2`."
     )
     partitioners: list[str] = Field(
         default_factory=list,
-        description="The partitioners that explain where its records are, such as `CRC32`, `Murmur2 over 3 partitions` or `unknown`.",
+        description="The partitioners that match the partitions of the producer's records, such as `CRC32`, `Murmur2 "
+        "over 3 partitions` or `unknown`.",
     )
 
 
 class SeenVersion(Model):
-    """A version of the schema that records name."""
+    """A version of the schema that records refer to."""
 
     id: int | None = Field(default=None, description="Schema id.")
-    guid: str | None = Field(default=None, description="GUID, if records name the version by that.")
-    records: int = Field(description="Its records in the topic.")
-    archived: int = Field(description="Its records in `archives`.")
+    guid: str | None = Field(default=None, description="GUID, if records identify the version by its GUID.")
+    records: int = Field(description="Number of records with this version in the topic.")
+    archived: int = Field(description="Number of records with this version in `archives`.")
 
 
 class SplitKey(Model):
@@ -66,23 +71,27 @@ class SplitKey(Model):
 
 
 class VerificationResult(Model):
-    """Findings of a full pass."""
+    """Findings of a full scan."""
 
-    problems: list[str] = Field(default_factory=list, description="What doesn't fit the Topic.")
-    doubts: list[str] = Field(default_factory=list, description="What the records leave open.")
+    problems: list[str] = Field(default_factory=list, description="Findings that contradict the Topic's spec.")
+    doubts: list[str] = Field(default_factory=list, description="Checks for which the records gave no clear result.")
     unread: list[str] = Field(default_factory=list, description="What couldn't be read or counted, and why.")
     records: int = Field(default=0, description="Number of committed records that were read in the topic.")
     archives: list[str] | None = Field(
-        default=None, description="With `schema.against: Retained`: the Archives that were searched for versions."
+        default=None,
+        description="With `schema.against: Retained`, the Archives that were searched for schema versions.",
     )
     versions: list[SeenVersion] | None = Field(
-        default=None, description="With `schema.framing: Confluent`: the versions that values name."
+        default=None, description="With `schema.framing: Confluent`, the schema versions that values refer to."
     )
-    unframed: int = Field(default=0, description="With `schema.framing: Confluent`: values that name no version.")
+    unframed: int = Field(
+        default=0, description="With `schema.framing: Confluent`, the number of values without a schema id."
+    )
     writers: list[SeenWriter] = Field(
-        default_factory=list, description=f"Up to {MAX_WRITERS} writers, beginning with those that don't fit."
+        default_factory=list,
+        description=f"Up to {MAX_WRITERS} producers. Producers that don't comply are listed first.",
     )
-    other_writers: int = Field(default=0, description="Number of further writers, at least.")
+    other_writers: int = Field(default=0, description="Minimum number of producers that aren't listed.")
     keys: int = Field(default=0, description="Number of different keys that were compared.")
     one_key_in: int = Field(
         default=1,
@@ -93,12 +102,16 @@ class VerificationResult(Model):
 
 
 class TopicVerification(Model):
-    """A full pass over a topic's records."""
+    """A full scan of a topic's records."""
 
-    request: str | None = Field(default=None, description="Value of the annotation `sluice.dev/verify` at its start.")
+    request: str | None = Field(
+        default=None, description="Value of the `sluice.dev/verify` annotation when the scan started."
+    )
     topic_id: str = Field(description="Kafka's id of the topic that is read.")
-    observed_generation: int | None = Field(default=None, description="The Topic's generation at its start.")
-    start_time: Timestamp = Field(description="When it began. Later records aren't read.")
-    percent: int | None = Field(default=None, description="Progress; missing while it waits for its turn.")
-    completion_time: Timestamp | None = Field(default=None, description="When it ended.")
-    result: VerificationResult | None = Field(default=None, description="Findings, once it has ended.")
+    observed_generation: int | None = Field(default=None, description="The Topic's generation when the scan started.")
+    start_time: Timestamp = Field(description="When the scan started. Later records aren't read.")
+    percent: int | None = Field(default=None, description="Progress in percent. Unset while the scan is queued.")
+    completion_time: Timestamp | None = Field(default=None, description="When the scan finished.")
+    result: VerificationResult | None = Field(
+        default=None, description="Findings of the scan. Present after it has finished."
+    )

@@ -60,19 +60,19 @@ async def run_erasure_approve(kube: Kube, name: str, plan: str | None, reason: s
     erasure: Erasure = await get_resource(kube, KIND, namespace, name)
     current_plan = erasure.status.plan
     if current_plan is None or erasure.status.phase is not ErasurePhase.AWAITING_APPROVAL:
-        fail(f"{name} doesn't wait for approval. {_describe_state(erasure)}")
+        fail(f"{name} isn't waiting for approval. {_describe_state(erasure)}")
     if plan is not None and plan != current_plan.hash:
-        fail(f"you named plan {plan}, but the plan of {name} is {current_plan.hash}. {_describe_state(erasure)}")
+        fail(f"you specified plan {plan}, but the plan of {name} is {current_plan.hash}. {_describe_state(erasure)}")
     await annotate_resource(kube, erasure, approval_annotation(erasure.annotations, current_plan.hash, reason))
-    did = f"plan {current_plan.hash} is approved" if reason is None else "the glass is broken"
-    typer.echo(f"{name}: {did}; kubectl sluice erasure watch {name} -n {namespace} follows it")
+    did = f"plan {current_plan.hash} is approved" if reason is None else "approvals are skipped (--break-glass)"
+    typer.echo(f"{name}: {did}. To follow the erasure, run: kubectl sluice erasure watch {name} -n {namespace}")
     return 0
 
 
 async def create_erasure(kube: Kube, namespace: str, request: ErasureRequest) -> str:
     """Create the Erasure, and then the Secret as its dependent, so that no key is left behind; returns the name."""
     topic = await find_topic(
-        kube, namespace, request.topic, "create the Erasure from a manifest, which names the cluster"
+        kube, namespace, request.topic, "create the Erasure from a manifest, in which you can specify the cluster"
     )
     name = request.name or f"{topic['metadata']['name'][:40].rstrip('.-')}-{secrets.token_hex(3)}"
     secret = f"{name[:230].rstrip('.-')}-key-{secrets.token_hex(3)}"
@@ -95,7 +95,7 @@ async def create_erasure(kube: Kube, namespace: str, request: ErasureRequest) ->
     except KubeError:
         await kube.delete(API_VERSION, KIND, namespace, name, uid=erasure.uid)
         raise
-    typer.echo(f"Erasure {namespace}/{name} is created")
+    typer.echo(f"Erasure {namespace}/{name} created")
     return name
 
 
@@ -108,12 +108,12 @@ async def find_topic(kube: Kube, namespace: str, name: str, remedy: str) -> Mapp
     ]
     if not topics:
         fail(
-            f"namespace {namespace} has no Topic {name}: name another namespace with -n (kubectl get"
-            " topics.sluice.dev -A lists them). If the topic is in its deletion window, restore it first"
+            f"namespace {namespace} has no Topic {name}. Select another namespace with -n (kubectl get "
+            "topics.sluice.dev -A lists all Topics). If the topic is in its deletion window, restore it first"
         )
     if len(topics) > 1:
         names = ", ".join(sorted(body["metadata"]["name"] for body in topics))
-        fail(f"{name} can mean each of the Topics {names}: {remedy}")
+        fail(f"{name} matches several Topics ({names}): {remedy}")
     return topics[0]
 
 
@@ -136,9 +136,12 @@ async def follow_erasure(kube: Kube, namespace: str, name: str, seconds: float) 
     for copy in status.copies:
         typer.echo(f"  {copy.where}: {copy.why}")
     if status.result is not None and status.result.rewrite:
-        typer.echo(f"select.value.cel for the other records: {status.result.rewrite}")
+        typer.echo(f"To copy all other records, use this as select.value.cel of a ReplayJob: {status.result.rewrite}")
     if not over:
-        typer.echo(f"The key isn't erased yet. To follow: kubectl sluice erasure watch {name} -n {namespace}", err=True)
+        typer.echo(
+            f"The key isn't erased yet. To follow the erasure, run: kubectl sluice erasure watch {name} -n {namespace}",
+            err=True,
+        )
     if status.phase in WITHOUT_VALUES:
         return 0
     return NOT_YET if not over or status.phase is ErasurePhase.EXPIRING else 1
@@ -146,4 +149,4 @@ async def follow_erasure(kube: Kube, namespace: str, name: str, seconds: float) 
 
 def _describe_state(erasure: Erasure) -> str:
     ready = find_condition(erasure, ConditionType.READY)
-    return f"{ready.reason}: {ready.message}" if ready else "Pending: the operator hasn't reported on it yet"
+    return f"{ready.reason}: {ready.message}" if ready else "Pending: the operator hasn't processed this Erasure yet"

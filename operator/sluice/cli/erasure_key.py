@@ -38,7 +38,7 @@ def read_given_key(key: str | None, file: Path | None, encoding: KeyEncoding) ->
         typer.Exit: no key is given, or it isn't valid in that encoding.
     """
     if key is not None and file is not None:
-        fail("set either --key or --key-file", _USAGE)
+        fail("set either --key or --key-file, but not both", _USAGE)
     if file is not None:
         written = _without_line_break(_read(file)) if encoding is KeyEncoding.TEXT else _read(file)
         if encoding is not KeyEncoding.RAW and (doubt := _describe_doubt(written, encoding)):
@@ -57,7 +57,7 @@ def read_given_key(key: str | None, file: Path | None, encoding: KeyEncoding) ->
     except ValueError:
         fail(f"the key isn't valid {encoding.value}: correct it, or set another --encoding", _USAGE)
     if not written:
-        fail("the key is empty: set one that has at least a byte", _USAGE)
+        fail("the key is empty: provide a key of at least one byte", _USAGE)
     return written
 
 
@@ -73,20 +73,28 @@ def _without_line_break(data: bytes) -> bytes:
     line = _LINE.fullmatch(data.decode(errors="replace"))
     if line is None:
         return data
-    typer.echo("The line break at the end of the file is ignored. If the key has it, add --encoding raw", err=True)
+    typer.echo(
+        "The line break at the end of the file is ignored. If it is part of the key, add --encoding raw", err=True
+    )
     return line[1].encode()
 
 
 def _describe_doubt(data: bytes, encoding: KeyEncoding) -> str | None:
     """A warning if a key file seems to have more than the key, such as a byte-order mark. The bytes stay as given."""
-    remedy = "If that isn't meant, save the key as UTF-8 without a byte-order mark"
+    remedy = "If you didn't intend that, save the key as UTF-8 without a byte-order mark"
     if data.startswith(codecs.BOM_UTF8):
-        return f"The file begins with a byte-order mark, which counts as part of the key. {remedy}"
+        return f"The file starts with a byte-order mark, which is treated as part of the key. {remedy}"
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or _UTF_16.fullmatch(data):
-        return f"The file looks like UTF-16, and its bytes are taken as they are. {remedy}"
+        return f"The file looks like UTF-16, and its bytes are used without conversion. {remedy}"
     if encoding is KeyEncoding.TEXT and b"\n" in data and _LINE.fullmatch(data.decode(errors="replace") + "\n"):
-        return "The file has several lines, which count as one key. To erase several keys, run the command for each"
+        return (
+            "The file has several lines, which are treated as one key. To erase several keys, run the command once "
+            "for each key"
+        )
     text = data.decode(errors="replace")
     if encoding is KeyEncoding.TEXT and text != text.strip() and _LINE.fullmatch(text + "\n"):
-        return "The key begins or ends with a blank, which counts as part of it. If that isn't meant, remove it"
+        return (
+            "The key starts or ends with whitespace, which is treated as part of the key. If you didn't intend that, "
+            "remove it"
+        )
     return None

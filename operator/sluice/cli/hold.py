@@ -45,7 +45,7 @@ async def run_list_holds(kube: Kube, everywhere: bool, output: str | None, names
         )
         print(format_table(("NAME", "CLUSTER", "TOPICS", "STATE", "UNTIL", "REASON"), cells, wrap_last=True))
     else:
-        where = "any namespace" if everywhere else f"namespace {namespace}; -A lists those of all namespaces"
+        where = "any namespace" if everywhere else f"namespace {namespace}; use -A to list the holds of all namespaces"
         typer.echo(f"no holds in {where}", err=True)
     return 0
 
@@ -83,19 +83,19 @@ async def run_release(kube: Kube, name: str, reason: str | None, yes: bool, name
     await annotate_resource(kube, hold, {RELEASE_ANNOTATION: reason})
     if read_release((await get_resource(kube, "RetentionHold", namespace, name)).annotations) is None:
         return print_failure(
-            f"{name} isn't released, because no operator's webhook recorded the release. Install the chart, with"
-            f" namespace {namespace} among those that it watches, and repeat this command"
+            f"{name} isn't released, because the operator's webhook didn't record the release. Install the chart so "
+            f"that the operator watches namespace {namespace}, and run this command again"
         )
-    typer.echo(f"{name}: released; kubectl sluice hold list -n {namespace} shows when its topics are free")
+    typer.echo(f"{name}: released. To see when the hold has ended, run: kubectl sluice hold list -n {namespace}")
     return 0
 
 
 def explain_needless_release(hold: RetentionHold) -> str | None:
     """The reason that there is nothing to release, or None."""
     if (release := read_release(hold.annotations)) is not None:
-        return f"{hold.name} was released already, by {release.user} at {release.at}"
+        return f"{hold.name} was already released by {release.user} at {release.at}"
     if not hold.status.topics:
-        return f"{hold.name} keeps no topics, so there is nothing to release"
+        return f"{hold.name} doesn't hold any topics, so there is nothing to release"
     return None
 
 
@@ -106,6 +106,7 @@ def describe_release_effect(hold: RetentionHold) -> str:
         present, after = split_effect(ready.message)
         return f"{hold.name}: {after}.\nAt present, {present}." if after else f"{hold.name}: {present}"
     return (
-        f"{hold.name} keeps {name_items('topic', [topic.name for topic in hold.status.topics])}. After the release, "
-        "Kafka deletes what the topics' settings don't keep. Sluice can't tell now what that is"
+        f"{hold.name} holds {name_items('topic', [topic.name for topic in hold.status.topics])}. After the release, "
+        "Kafka deletes the records that are beyond the topics' retention. Sluice can't currently determine which "
+        "records these are"
     ) + (f": {ready.message}" if ready is not None and ready.message else "")

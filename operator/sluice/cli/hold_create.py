@@ -48,10 +48,15 @@ async def run_create_hold(kube: Kube, flags: HoldFlags, output: str | None, name
     try:
         await kube.create(body, dry_run=flags.dry_run)
     except AlreadyExistsError:
-        return print_failure(f"RetentionHold {name} exists already, and can't be changed: set another --name")
+        return print_failure(
+            f"RetentionHold {name} already exists, and a hold can't be changed: set a different --name"
+        )
     if flags.dry_run:
         topics, until = name_items("topic", body["spec"]["topics"]), flags.until or "it is released"
-        typer.echo(f"{name} would keep all records of {topics} until {until}. Kafka wasn't asked, and nothing changed")
+        typer.echo(
+            f"{name} would keep all records of {topics} until {until}. This was a dry run, so Kafka wasn't contacted "
+            "and nothing changed"
+        )
         return 0
     return await _await_hold(kube, namespace, name, flags.timeout)
 
@@ -63,7 +68,7 @@ async def _build_manifest(kube: Kube, flags: HoldFlags, namespace: str) -> dict[
         fail(str(error))
     cluster, *others = sorted({place.cluster for place in places})
     if others:
-        fail(f"the topics are in {cluster} and in {others[0]}: create a hold for each cluster")
+        fail(f"the topics are in different clusters ({cluster} and {others[0]}): create a hold for each cluster")
     spec = {
         "clusterRef": {"name": cluster.name}
         | ({"namespace": cluster.namespace} if cluster.namespace != namespace else {}),
@@ -74,10 +79,13 @@ async def _build_manifest(kube: Kube, flags: HoldFlags, namespace: str) -> dict[
         RetentionHoldSpec.model_validate(spec)
     except ValidationError as error:
         if error.errors()[0]["loc"] == ("until",):
-            fail(f"--until {flags.until} is neither a day (2027-12-31) nor a time in UTC (2027-12-31T18:00:00Z)")
+            fail(
+                f"--until {flags.until} isn't a date (such as 2027-12-31) or a time in UTC (such as "
+                "2027-12-31T18:00:00Z)"
+            )
         fail(f"the hold is invalid: {'; '.join(problems(error))}")
     if flags.until is not None and end_of(flags.until) <= datetime.now(UTC):
-        fail(f"--until {flags.until} is over, so the hold would keep nothing: set a later day")
+        fail(f"--until {flags.until} is in the past, so the hold would keep nothing: set a later date")
     name = flags.name or suggest_name(flags.reason[:50]) or "hold"
     if refusal := describe_bad_name("RetentionHold", name):
         fail(refusal)
@@ -89,16 +97,18 @@ async def _await_hold(kube: Kube, namespace: str, name: str, seconds: int) -> in
     hold: RetentionHold = await get_resource(kube, "RetentionHold", namespace, name)
     hold = await wait_for_resource(kube, hold, _is_decided, seconds, poll_seconds=_POLL_SECONDS)
     ready = find_condition(hold, ConditionType.READY)
-    said = f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
+    said = f"{ready.reason}: {ready.message}" if ready else "the operator hasn't processed it yet"
     if has_true_condition(hold, ConditionType.READY):
         typer.echo(f"{name}: {said}")
         return 0
     if has_true_condition(hold, ConditionType.STALLED):
         return print_failure(
-            f"{name} isn't in force: {said}.\nThe object stays, and Sluice keeps trying. To withdraw it: kubectl"
-            f" delete retentionholds.sluice.dev {name} -n {namespace}"
+            f"{name} isn't in force: {said}.\nThe RetentionHold was created, and Sluice keeps trying. To withdraw it, "
+            f"run: kubectl delete retentionholds.sluice.dev {name} -n {namespace}"
         )
-    typer.echo(f"{name} isn't in force yet: {said}. kubectl sluice hold list -n {namespace} shows it", err=True)
+    typer.echo(
+        f"{name} isn't in force yet: {said}. To check again, run: kubectl sluice hold list -n {namespace}", err=True
+    )
     return 3
 
 

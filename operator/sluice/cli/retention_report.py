@@ -37,11 +37,11 @@ async def _rows(kube: Kube, name: str, namespace: str) -> list[ExactRow]:
     cluster: Cluster = await get_resource(kube, "MessagingCluster", namespace, name)
     facts = (await request_inventory(kube, cluster, RETENTION_ONLY)).retention
     if facts is None:
-        fail("the operator is of an earlier release, which has no such report: upgrade the operator")
+        fail("the operator runs an earlier release that doesn't support this report: upgrade the operator")
     if any(kept.limits is None for kept in facts.topics.values()):
         typer.echo(
-            "the operator is of an earlier release, so retentionMs, retentionBytes and compacted are null in JSON,"
-            " YAML and CSV: upgrade the operator",
+            "the operator runs an earlier release, so retentionMs, retentionBytes and compacted are null in JSON, "
+            "YAML and CSV: upgrade the operator",
             err=True,
         )
     missing = f"the retention class isn't shown for topics whose Topic is in a namespace other than {namespace}"
@@ -52,20 +52,22 @@ async def _rows(kube: Kube, name: str, namespace: str) -> list[ExactRow]:
 def run_changes(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
     """Print what each shorter retention that awaits consent would delete; return exit code 1 if a count is missing."""
     rows = _changes(name, namespace, context)
-    _print(ChangeRow, rows, output, f"no Topic of {name} waits for consent to a shorter retention")
+    _print(ChangeRow, rows, output, f"no Topic of {name} is waiting for confirmation of a shorter retention")
     if any(row.records is None for row in rows):
-        return print_failure("Sluice couldn't count the records of some Topics: their condition Ready says why")
+        return print_failure(
+            "Sluice couldn't count the records of some Topics. See their Ready condition for the reason"
+        )
     return 0
 
 
 @with_kubernetes
 async def _changes(kube: Kube, name: str, namespace: str) -> list[ChangeRow]:
     cluster: Cluster = await get_resource(kube, "MessagingCluster", namespace, name)
-    missing = f"Topics of other namespaces than {namespace} are missing, because you may not list them"
+    missing = f"Topics outside namespace {namespace} aren't shown, because you don't have permission to list them"
     classes = cluster.spec.retention.classes if cluster.spec.retention else []
     topics = await list_visible(kube, ["Topic"], namespace, missing)
     for key, why in find_below_floor(cluster.key, topics).items():
-        typer.echo(f"no consent helps {key}: {why}", err=True)
+        typer.echo(f"a confirmation can't unblock {key}: {why}", err=True)
     return change_rows(cluster.key, classes, topics)
 
 

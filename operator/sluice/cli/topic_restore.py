@@ -53,12 +53,13 @@ async def _find_window(kube: Kube, name: str, namespace: str) -> DeletedTopic:
             matches = find_open_windows(ours, name)
     if not matches:
         fail(
-            f"namespace {namespace} has no topic {name} in a deletion window: kubectl get deletedtopics.sluice.dev -n"
-            f" {namespace} lists those that it has. If the namespace was just created again, try again in a minute"
+            f"namespace {namespace} has no topic {name} in a deletion window. To list the deleted topics, run kubectl "
+            f"get deletedtopics.sluice.dev -n {namespace}. If the namespace was just created again, try again in a "
+            "minute"
         )
     if len(matches) > 1:
         names = ", ".join(f"{hit.name} (topic {hit.spec.topic_name} of {hit.spec.cluster_ref.name})" for hit in matches)
-        fail(f"{name} can mean several deleted topics. Name one of these instead: {names}")
+        fail(f"{name} matches several deleted topics. Specify one of these instead: {names}")
     return matches[0]
 
 
@@ -88,8 +89,8 @@ async def _request_restore(kube: Kube, window: DeletedTopic) -> None:
     cluster = cluster_key(window.spec.cluster_ref, window.namespace)
     if (cluster_key(topic.spec.cluster_ref, topic.namespace), kafka_name(topic)) != (cluster, window.spec.topic_name):
         fail(
-            f"{topic.key} exists, and is for another topic. Print the former Topic with -o yaml, change its name, set"
-            f" spec.topicName: {window.spec.topic_name}, and apply it"
+            f"{topic.key} already exists, and manages a different topic. Print the deleted Topic with -o yaml, change "
+            f"its name, set spec.topicName: {window.spec.topic_name}, and apply it"
         )
     await annotate_resource(kube, topic, {RESTORE_ANNOTATION: window.name})
 
@@ -114,9 +115,9 @@ async def _wait_for_restore(kube: Kube, window: DeletedTopic, end: float) -> int
             return 1 if problems else 0
         if time.monotonic() >= end:
             trouble = next((item for item in (ready_condition(body), condition) if item.get("status") == "False"), {})
-            why = trouble.get("message", "the operator hasn't looked at it")
+            why = trouble.get("message", "the operator hasn't processed it yet")
             fail(
-                f"topic {window.spec.topic_name} isn't restored yet: {why}. Sluice goes on by itself, and"
-                f" kubectl sluice status -n {former.namespace} shows the result"
+                f"topic {window.spec.topic_name} isn't restored yet: {why}. Sluice keeps trying. To see the result, "
+                f"run: kubectl sluice status -n {former.namespace}"
             )
         await asyncio.sleep(_POLL_SECONDS)

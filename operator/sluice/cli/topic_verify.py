@@ -39,7 +39,7 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
     if _is_idle(topic):
         await annotate_resource(kube, topic, {VERIFY_ANNOTATION: new_request_token()})
     else:
-        print_note(f"{name}: following the verification that was asked for earlier")
+        print_note(f"{name}: following the verification that was requested earlier")
     if fault := _find_fault(topic):
         print_note(f"{name}: the verification may have to wait. {fault}")
 
@@ -55,7 +55,7 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
     run = topic.status.verification
     if run is None or run.result is None or not is_done(topic):
         percent = _find_percent(topic)
-        why = f"is at {percent} %" if percent is not None else f"hasn't begun. {_describe_wait(topic)}"
+        why = f"is at {percent} %" if percent is not None else f"hasn't started. {_describe_wait(topic)}"
         return print_note(f"{name}: the verification {why}. Run this command again to follow it", INCOMPLETE)
     result = run.result
     is_unreadable = bool(result.unread) and not result.records
@@ -65,7 +65,11 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
         return code
     for label, text in _list_facts(result):
         print(escape_controls(f"{label + ':' if label else '':<12}{text}"))
-    verdict = {0: "is sound", 1: "has problems", INCOMPLETE: "shows no problem, but isn't proven sound"}[code]
+    verdict = {
+        0: "passed all checks",
+        1: "has problems",
+        INCOMPLETE: "shows no problem, but could not be fully verified",
+    }[code]
     print(f"{name} {verdict if result.problems or not is_unreadable else 'could not be read'}")
     return code
 
@@ -85,8 +89,8 @@ def _find_percent(topic: Topic) -> int | None:
 
 def _describe_wait(topic: Topic) -> str:
     if (run := topic.status.verification) is not None and run.result is None:
-        return "It waits for those of other topics"
-    return _find_fault(topic) or "Check that the operator runs"
+        return "It is queued behind the verifications of other topics"
+    return _find_fault(topic) or "Check that the operator is running"
 
 
 def _find_fault(topic: Topic) -> str | None:
@@ -95,7 +99,7 @@ def _find_fault(topic: Topic) -> str | None:
 
 
 def _list_facts(result: VerificationResult) -> Iterator[tuple[str, str]]:
-    archives = f", and Archive {', '.join(result.archives)} for versions" if result.archives else ""
+    archives = f", and searched Archive {', '.join(result.archives)} for schema versions" if result.archives else ""
     yield "Read", format_count(result.records, "committed record") + archives
     for seen in result.versions or ():
         archived = f", {seen.archived:,} archived" if result.archives else ""
@@ -104,15 +108,15 @@ def _list_facts(result: VerificationResult) -> Iterator[tuple[str, str]]:
     if result.unframed:
         yield "Version", f"none: {format_count(result.unframed, 'value')} without a schema id"
     for writer in result.writers:
-        who = "several" if writer.producer_id is None else f"producer {writer.producer_id}"
+        who = "other producers" if writer.producer_id is None else f"producer {writer.producer_id}"
         who = "no producer id" if writer.kind is WriterKind.PLAIN else who
         keys = f", partitioner {' and '.join(writer.partitioners)}" if writer.partitioners else ""
         place = f"partition {writer.example.partition}, offset {writer.example.offset}"
-        yield "Writer", f"{who}: {format_count(writer.records, 'record')}, {_KINDS[writer.kind]}{keys} ({place})"
+        yield "Producer", f"{who}: {format_count(writer.records, 'record')}, {_KINDS[writer.kind]}{keys} ({place})"
     if result.other_writers:
-        yield "Writer", f"at least {result.other_writers:,} more"
+        yield "Producer", f"at least {result.other_writers:,} more"
     share = f" (one in {result.one_key_in})" if result.one_key_in > 1 else ""
-    yield "Keys", f"{result.keys:,}{share}, of which {result.split_keys:,} in more than one partition"
+    yield "Keys", f"{result.keys:,} compared{share}, {result.split_keys:,} found in more than one partition"
     for key in result.split_examples:
         yield "", " and ".join(f"partition {at.partition}, offset {at.offset}" for at in (key.first, key.second))
     for label, texts in (("Not read", result.unread), ("Unknown", result.doubts), ("Problem", result.problems)):

@@ -27,16 +27,16 @@ def describe_risk(topic: TopicDescription, config: Mapping[str, str]) -> str | N
     if not wanted:
         return None
     return (
-        f"topic {topic.name} has {_list_settings((key, config[key]) for key in wanted)}, so it can lose its newest"
-        f" records when a broker fails. Have the cluster's operators set {_list_settings(wanted.items())}"
+        f"topic {topic.name} has {_list_settings((key, config[key]) for key in wanted)}, so it can lose its newest "
+        f"records when a broker fails. Ask the cluster's administrators to set {_list_settings(wanted.items())}"
     )
 
 
 def explain_refusal(name: str, config: Iterable[tuple[str, str]], refusal: str) -> str:
     """Extend Kafka's ``refusal`` to create an internal topic with instructions for creating it by hand."""
     return (
-        f"{refusal.rstrip('.')}. Or have somebody else create the topic {name}, with 1 partition and"
-        f" {_list_settings(config)}"
+        f"{refusal.rstrip('.')}. Alternatively, ask an administrator to create the topic {name}, with 1 partition and "
+        f"{_list_settings(config)}"
     )
 
 

@@ -31,7 +31,7 @@ async def audit_erasure_start(
         detail = {"by": glass.user, "reason": glass.reason, "brokenAt": glass.at}
         facts.append((AuditFact.GLASS_BROKEN, detail, glass.user))
     by = erasure.annotations.get(REQUESTED_BY) or NOT_RECORDED
-    message = f"{by} erases a key from topic {erasure.spec.topic}: {describe_found_records(plan)}"
+    message = f"{by} is erasing a key from topic {erasure.spec.topic}: {describe_found_records(plan)}"
     facts.append((AuditFact.ERASURE_STARTED, {**_common_detail(erasure), "message": message}, ""))
     entries = [AuditEntry(fact, detail, distinct, plan_hash=plan.hash) for fact, detail, distinct in facts]
     await context.audit.write(erasure, cluster, admin, entries, "the erasure waits until its start is recorded")
@@ -57,7 +57,9 @@ async def audit_erasure_result(
     version += map(describe_archive, hidden)
     plan_hash = status.plan.hash if status.plan else ""
     entry = AuditEntry(AuditFact.ERASURE_CERTIFICATE, detail, " ".join(version), plan_hash=plan_hash)
-    await context.audit.write(erasure, cluster, admin, [entry], "the erasure's result waits for its certificate")
+    await context.audit.write(
+        erasure, cluster, admin, [entry], "the erasure's result isn't reported until its certificate is recorded"
+    )
 
 
 def _common_detail(erasure: Erasure) -> dict[str, Any]:

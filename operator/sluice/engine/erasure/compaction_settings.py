@@ -42,8 +42,8 @@ def former_settings(erasure: Erasure, target: ErasureTarget) -> list[FormerSetti
     if has_erasure_settings(target.config):
         raise WaitingError(
             Reason.PROGRESSING,
-            f"topic {erasure.spec.topic} still has the settings of an earlier erasure. If that lasts, set its"
-            f" {DIRTY_RATIO} and its compaction lags back to their former values",
+            f"topic {erasure.spec.topic} still has the settings of an earlier erasure. If this persists, set the "
+            f"topic's {DIRTY_RATIO} and its compaction lags back to their previous values",
             retry_after=5.0,
         )
     return settings_to_lower(target.config)

@@ -46,7 +46,7 @@ async def read_key(context: Context, erasure: Erasure) -> RecordKey | None:
     if body.get("type") != SECRET_TYPE or not (value := _value(body)):
         raise UserError(
             Reason.INVALID_SPEC,
-            f"Secret {name} doesn't have the form that an erasure needs: create it again {form}",
+            f"Secret {name} has the wrong type or contains no key: create it again {form}",
             again,
         )
     return RecordKey(value, hmac.new(await _hmac_key(context, erasure.namespace), value, "sha256").hexdigest())
@@ -74,7 +74,7 @@ async def _hmac_key(context: Context, namespace: str) -> bytes:
         new = secret(metadata(HMAC_SECRET, namespace, {}), {SECRET_KEY: secrets.token_hex(32)}, immutable=True)
         body, _ = await context.kube.create_if_absent(new)
     if not (value := _value(body)):
-        message = f"Secret {HMAC_SECRET} has no field {SECRET_KEY}: delete it, and Sluice creates another one"
+        message = f"Secret {HMAC_SECRET} has no field {SECRET_KEY}: delete the Secret, so that Sluice creates a new one"
         raise UserError(Reason.INVALID_SPEC, message, 60.0)
     return value
 

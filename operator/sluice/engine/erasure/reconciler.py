@@ -168,7 +168,7 @@ class ErasureLifecycle:
         if erasure.status.result is not None:
             return None
         if (key := await read_key(self.context, erasure)) is None:
-            await self._stop(f"Secret {erasure.spec.secret_name}, which had the key, was deleted")
+            await self._stop(f"Secret {erasure.spec.secret_name}, which contained the key, was deleted")
             return None
         if erasure.status.plan is None:  # later, a namespace that is no longer allowed ends the erasure
             await self.context.clusters.connect(erasure.spec.cluster_ref, erasure.namespace)
@@ -284,7 +284,7 @@ class ErasureLifecycle:
             except KafkaRefusedError as error:
                 if not erasure.deleting:
                     raise
-                logger.warning("%s goes without its certificate: %s", erasure.key, error.message)
+                logger.warning("%s is deleted without a certificate: %s", erasure.key, error.message)
 
     def _reader(self, admin: KafkaAdmin) -> ErasureReader:
         key, uid = self.erasure.key, self.erasure.uid

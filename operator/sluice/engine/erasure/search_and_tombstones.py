@@ -201,8 +201,8 @@ class ErasureReader:
                 if reading.position == before:
                     raise WaitingError(
                         Reason.PROGRESSING,
-                        f"broker {broker} returns no records of {place} from offset {before} on: a transaction is open"
-                        " there, or the replica is behind. Sluice tries again",
+                        f"broker {broker} returns no records of {place} from offset {before} on, because a "
+                        "transaction is open there or the replica is behind. Sluice will try again",
                         _STALLED_SECONDS,
                     )
                 if time.monotonic() > self.until:
@@ -260,7 +260,9 @@ def _find_key_header(record: Record) -> bytes | None:
     try:
         return dict(headers_of(record.content)).get(KEY_HEADER.encode())
     except IndexError:
-        raise CorruptBatchError(f"offset {record.offset}: the record's headers reach beyond it") from None
+        raise CorruptBatchError(
+            f"offset {record.offset}: the record's headers extend beyond the end of the record"
+        ) from None
 
 
 def _build_tombstone(key: bytes, header: bytes | None) -> memoryview:

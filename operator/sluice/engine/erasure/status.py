@@ -41,7 +41,7 @@ async def report_erasure_result(
     """Write an audited result as phase and conditions; ``delay`` says why records stay longer than it states."""
     now, reason = context.clock(), Reason(result.phase.value)
     message = describe_result(result, erasure.status)
-    message = message if delay is None else f"{delay}. The certificate says: {message}"
+    message = message if delay is None else f"{delay}. The certificate states: {message}"
     if erasure.status.copies:
         message += (
             f". The key may also be in {format_count(len(erasure.status.copies), 'other place')}: see status.copies"

@@ -110,7 +110,9 @@ class ErasureRun:
                     return outcome
         except UnfinishedError as unfinished:
             phase = ErasurePhase.COMPACTING if self.erasure.status.compaction else ErasurePhase.SEARCHING
-            await self._report(phase, f"Sluice searches topic {self._name} for the key: {unfinished.percent} % is read")
+            await self._report(
+                phase, f"Sluice is searching topic {self._name} for the key, and has read {unfinished.percent} %"
+            )
             return Outcome(unfinished.seconds)
         return None
 
@@ -139,8 +141,8 @@ class ErasureRun:
         plan, result = key_search.add_schema_ids(plan, () if any_id else None, replicas), None
         if len(plan.schema_ids or ()) >= key_search.MOST_SCHEMAS:
             await self._refuse(
-                f"the key is there under {key_search.MOST_SCHEMAS} or more schema ids, so these bytes are hardly ids:"
-                " remove spec.schema.keyFraming from the Topic"
+                f"the key was found with {key_search.MOST_SCHEMAS} or more different schema ids, so these bytes are "
+                "unlikely to be schema ids: remove spec.schema.keyFraming from the Topic"
             )
             return
         if not any(search.records for search in replicas):
@@ -252,8 +254,8 @@ class ErasureRun:
 
     async def _await_roll(self) -> Outcome:
         message = (
-            f"the key has tombstones in topic {self._name}. Sluice is making Kafka roll their segments, so that they"
-            " can be compacted"
+            f"Sluice has written tombstones for the key to topic {self._name}, and is making Kafka close their "
+            "segments so that they can be compacted"
         )
         await self._report(ErasurePhase.COMPACTING, message)
         return Outcome(((self._compaction.rolling_since or self._now) + ROLL_AFTER - self._now).total_seconds() + 0.1)
@@ -349,7 +351,7 @@ class ErasureRun:
         await read_fresh(self.context, self.erasure)
         target = await observe_erasure(self.context, self.erasure, self.cluster, self.admin)
         if explain_refused_erasure(self.erasure, target) is not None:
-            raise WaitingError(Reason.PROGRESSING, f"topic {self._name} has changed meanwhile", retry_after=0.1)
+            raise WaitingError(Reason.PROGRESSING, f"topic {self._name} has changed in the meantime", retry_after=0.1)
         partitions = [part.partition for part in self._plan.partitions]
         keys = key_search.list_erased_keys(self.key.value, self._plan)
         return await self.reader.write_tombstones(self.topic, partitions, keys)

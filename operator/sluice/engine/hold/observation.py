@@ -75,15 +75,19 @@ async def observe_held_topics(
     except KafkaRefusedError as error:
         if ours and error.code not in NO_ACLS:
             raise
-        why = "this Kafka has no authorizer" if error.code in NO_ACLS else "it may not see this Kafka's ACLs"
+        why = (
+            "this Kafka cluster has no authorizer"
+            if error.code in NO_ACLS
+            else ("it isn't allowed to read this Kafka cluster's ACLs")
+        )
         return observed.without_acls(why)
     # Asked after the ACLs were read, so the answer reflects all ACLs that every broker knows.
     cluster = await admin.describe_cluster()
     observed = replace(observed, facts=replace(observed.facts, denied=denied, known=known))
     if not (cluster.may_alter and cluster.may_alter_configs):
         return observed.without_acls(
-            "it isn't a super user of this Kafka, or Kafka doesn't report that, and ACLs that deny something to all"
-            " users would apply to Sluice, too",
+            "it isn't a super user of this Kafka cluster (or Kafka doesn't report that it is), so ACLs that deny an "
+            "operation to all users would also apply to Sluice",
             binds_sluice=True,
         )
     return _without_lockout(observed, names, others) if external else observed
@@ -98,7 +102,7 @@ def _without_lockout(
     """
     others = [acl for acl in acls if run_of_user(acl.principal.removeprefix("User:")) is None]
     if not has_acls_on_resources(cluster_deny_acls(), others):
-        return observed.without_acls(f"this Kafka has no ACLs on the cluster, and {LOCKOUT}")
+        return observed.without_acls(f"this Kafka cluster has no ACLs on the Cluster resource, and {LOCKOUT}")
     unruled = frozenset(name for name in names if not has_acls_on_resources(topic_deny_acls(name), others))
     return replace(observed, facts=replace(observed.facts, unruled=unruled))
 

@@ -119,7 +119,7 @@ class RetentionHoldReconciler:
     async def _sync(self, key: Key) -> HoldSync:
         cluster, admin = await self._context.clusters.connect_for_cleanup(key)
         if is_read_only(cluster):
-            changes = ["hold, watch and free topics as their RetentionHolds say"]
+            changes = ["apply, monitor and end the RetentionHolds of this cluster"]
             raise WaitingError(Reason.READ_ONLY, describe_pending_changes(changes), retry_after=_RETRY_SECONDS)
         await self._policy_guard.sync()
         sync = HoldSync(self._context, cluster, admin, self._policy_guard, self._why_no_acls)
@@ -169,7 +169,7 @@ class HoldSync:
             await asyncio.sleep(_PAUSE)
         raise WaitingError(
             Reason.KAFKA_UNREACHABLE,
-            "some brokers don't know the ACLs or topic settings of holds yet. Sluice checks again soon",
+            "some brokers haven't received the hold's ACLs or topic settings yet. Sluice will check again soon",
         )
 
     async def report(self, key: Key, starts: Mapping[str, int]) -> Outcome:
@@ -293,8 +293,8 @@ class HoldSync:
     def _warn_of_repair(self, name: str) -> None:
         """Publish a warning Event for each active hold of a topic whose ``cleanup.policy`` somebody has changed."""
         message = (
-            f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice restores the empty one,"
-            " but Kafka may have deleted records meanwhile"
+            f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice is making the policy "
+            "empty again, but Kafka may have deleted records in the meantime"
         )
         for hold in self._list_holds():
             is_in_place = hold.status.held_since is not None and find_hold_end(hold, self.context.clock()) is None

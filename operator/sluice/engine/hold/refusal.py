@@ -28,7 +28,7 @@ from sluice.plan.hold.refusal import NOTHING_HELD, describe_absent_topics, expla
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.tenant.prefixes import Tenancy
 
-_ONLY_ARCHIVES: Final = "this RetentionHold keeps only what Archives have of its topics, and nothing in Kafka"
+_ONLY_ARCHIVES: Final = "this RetentionHold protects only the archived records of its topics, and nothing in Kafka"
 _RETRY_SECONDS: Final = 60.0
 _ASK_SECONDS: Final = 3.0
 """Timeout for Kafka's answer during admission, while the API server waits."""
@@ -56,7 +56,7 @@ async def check_hold_topics(context: Context, spec: RetentionHoldSpec, namespace
     except ClusterRefusesNamespaceError:
         return None  # validation says so, for all kinds
     except (WaitingError, KafkaError, KubeError, TimeoutError) as error:
-        why = str(error) or f"Kafka didn't answer within {_ASK_SECONDS:g} s"
+        why = str(error) or f"Kafka didn't respond within {_ASK_SECONDS:g} s"
         return HoldVerdict(f"Sluice can't check the topics now, so wait until the hold is Ready: {why}", refused=False)
     missing = set(spec.topics) - described.found.keys() - described.errors.keys()
     if not missing:
@@ -73,10 +73,11 @@ async def check_hold_topics(context: Context, spec: RetentionHoldSpec, namespace
         if unknown <= archived:
             if unknown == set(spec.topics):
                 return HoldVerdict(f"{describe_absent_topics(unknown, cluster)}, so {_ONLY_ARCHIVES}", refused=False)
-            remedy = "name topics that only an Archive has in a RetentionHold of their own"
+            remedy = "use a separate RetentionHold for topics that exist only in an Archive"
         return HoldVerdict(f"{describe_absent_topics(unknown, cluster)}: {remedy}", refused=True)
     return HoldVerdict(
-        f"{describe_absent_topics(missing, cluster)} yet: the hold begins when all of its topics exist", refused=False
+        f"{describe_absent_topics(missing, cluster)} yet. The hold takes effect when all of its topics exist",
+        refused=False,
     )
 
 
@@ -113,8 +114,9 @@ async def find_hold_refusal(
         return UserError(Reason.INVALID_SPEC, f"{NOTHING_HELD}: {why}")
     if (other := await _find_preferred_cluster(context.index, hold, cluster, admin)) is not None:
         message = (
-            f"{NOTHING_HELD}, because {cluster.key} leads to the same Kafka as {other}, and all holds of a Kafka must"
-            f" name the same cluster. Create a RetentionHold whose clusterRef is {other.namespace}/{other.name}"
+            f"{NOTHING_HELD}, because {cluster.key} refers to the same Kafka cluster as {other}, and all holds on a "
+            "Kafka cluster must use the same MessagingCluster. Create a RetentionHold whose clusterRef is "
+            f"{other.namespace}/{other.name}"
         )
         return WaitingError(Reason.CONFLICT, message, retry_after=_RETRY_SECONDS)
     if (hidden := observed.error_of(hold.spec.topics)) is not None:

@@ -53,7 +53,7 @@ async def report_hold(
     windows = window_ends(context.index.claiming(cluster, "DeletedTopic", hold.spec.topics))
     after = describe_hold_end(hold.status.topics, facts, [topic for topic in topics if topic is not None], windows)
     message = f"{describe_active_hold(hold, facts, CHECK_SECONDS, observed.why_watched)}. {after}"
-    if outside := find_tenant_error(context, hold, "The hold was in force before, and stays in force"):
+    if outside := find_tenant_error(context, hold, "The hold was already in force, and remains in force"):
         message += f". Also: {outside.message}"
     if (lost := describe_hold_damage(hold, facts, first_offsets)) is not None:
         new_conditions = conditions.stalled_conditions(hold, now, Reason.HOLD_BROKEN, f"{lost}. {message}")

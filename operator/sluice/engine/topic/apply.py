@@ -239,7 +239,10 @@ async def count_shortenings(scan: TopicScan) -> None:
             words = describe_shortening(found.records or 0, found.bytes, found.groups, found.replays)
         else:
             found = Shortening(changes=list(map(str, cut.refused)))
-            words = f"Sluice can't count what this deletes: {counted.errors[topic.name].message.rstrip('.')}"
+            words = (
+                "Sluice can't count the records that this change deletes: "
+                f"{counted.errors[topic.name].message.rstrip('.')}"
+            )
         problem = plans[key].problem
         if problem is not None and problem.reason is Reason.SHORTER_RETENTION_REFUSED and not problem.waiting:
             problem = replace(problem, message=insert_effect(problem.message, words))
@@ -277,7 +280,7 @@ async def _read_sizes(admin: KafkaAdmin) -> dict[TopicPartition, int]:
     try:
         folders = await admin.describe_log_dirs()
     except KafkaError as error:
-        logger.info("brokers don't tell the sizes of partitions: %s", error)
+        logger.info("the brokers don't report the sizes of partitions: %s", error)
         return sizes
     for replica in (replica for folder in folders for replica in folder.replicas):
         place = TopicPartition(replica.topic, replica.partition)

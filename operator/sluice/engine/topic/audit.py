@@ -18,7 +18,7 @@ from sluice.plan.topic.changes import TopicChanges, kafka_name
 def deletion_entry(index: Index, topic: Topic, topic_id: str, *, was_gone: bool) -> AuditEntry:
     """The audit entry for a deleted topic. ``was_gone``: an earlier operator may have deleted it, and died."""
     name, by = kafka_name(topic), requesters.deleter_of(index.get(topic.key))
-    outcome = "was gone already" if was_gone else "was deleted with all its records"
+    outcome = "was already deleted" if was_gone else "was deleted with all its records"
     message = f"{by or requesters.NOT_RECORDED} deleted the Topic, and topic {name} {outcome}"
     detail = {"topics": [name], "topicId": topic_id, "message": message, **({"by": by} if by else {})}
     return AuditEntry(AuditFact.TOPIC_DELETED, detail, topic_id)
@@ -41,9 +41,9 @@ def trimming_entry(
     """The audit entry for records that ``untilConsumedBy`` deleted: one a day, or one an hour if ``unconsumed``."""
     groups = join_some(retention.until_consumed_by.groups if retention.until_consumed_by else [])
     message = (
-        f"Sluice deleted records of topic {name} that are older than {retention.keep} (retention class"
-        f" {retention.class_}), by spec.retention.untilConsumedBy for {groups}."
-        f" {'Some were not consumed' if unconsumed else 'All were consumed'}"
+        f"Sluice deleted records of topic {name} that are older than {retention.keep} (retention class "
+        f"{retention.class_}), as specified by spec.retention.untilConsumedBy for {groups}. "
+        f"{'Some were not consumed' if unconsumed else 'All were consumed'}"
     )
     offsets = {str(place.partition): offset for place, offset in sorted(before.items())}
     distinct = now.strftime("%Y-%m-%d %H" if unconsumed else "%Y-%m-%d")

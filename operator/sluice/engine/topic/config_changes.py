@@ -32,7 +32,7 @@ class ConfigRefusedError(KafkaRefusedError):
 
     def add_problem(self, problem: str) -> ConfigRefusedError:
         """A copy of this error whose message also names another problem of the same topic."""
-        message = f"{self.message.removesuffix(_REST_APPLIED).rstrip('.')}. Besides, {problem}"
+        message = f"{self.message.removesuffix(_REST_APPLIED).rstrip('.')}. In addition, {problem}"
         return ConfigRefusedError(self.reason, message, refused=self.refused, ignored=self.ignored)
 
 

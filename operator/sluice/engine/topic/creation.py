@@ -66,7 +66,8 @@ def _add_corrections(new: NewTopic, error: KafkaError) -> KafkaError:
     if not isinstance(error, KafkaRefusedError) or error.code != "INVALID_CONFIG":
         return error
     message = (
-        f"{error.message}{describe_corrections(dict(new.config), error.message)} The topic isn't created until then."
+        f"{error.message}{describe_corrections(dict(new.config), error.message)} The topic isn't created until Kafka "
+        "accepts all its settings."
     )
     return KafkaRefusedError(error.reason, message, code=error.code)
 

@@ -115,7 +115,7 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
 
 
 def _warn_of_kept_topic(context: Context, topic: Topic, why: str, found: TopicDescription | None = None) -> None:
-    message = f"topic {kafka_name(topic)}{f' (id {found.id})' if found else ''} stays: {why}"
+    message = f"topic {kafka_name(topic)}{f' (id {found.id})' if found else ''} is kept in Kafka: {why}"
     logger.warning("%s: %s", topic.key, message)
     context.events.publish(topic, "Warning", "TopicKept", message)
 

@@ -53,7 +53,7 @@ _BURST_SECONDS: Final = 15.0
 """The price of a sample in time, and how much unused time is saved up."""
 _TIMEOUT_SECONDS: Final = 20.0
 _NOT_CREATED: Final = DeliveryVerdict(None, Reason.NO_EVIDENCE, "the topic doesn't exist in Kafka yet")
-_WAITING: Final = DeliveryVerdict(None, Reason.PROGRESSING, "the topic waits for its turn to be sampled")
+_WAITING: Final = DeliveryVerdict(None, Reason.PROGRESSING, "the topic is queued for sampling")
 _TRUTH: Final = {"True": True, "False": False}
 _UNCHECKED: Final = (
     Reason.KAFKA_UNREACHABLE,
@@ -212,8 +212,8 @@ class LogSampler(_DeliveryStep):
             verdicts[ConditionType.KEYS_FIT] = assess_keys(writers, baseline, count, initial)
         self._measure(topic.key, writers, with_keys=spec.partitioner in HASHES)
         read = (
-            f"Sluice read {format_count(tally.counts.records, 'committed record')} near the ends of {len(chosen)} of"
-            f" {format_count(count, 'partition')}; kubectl sluice topic verify reads all"
+            f"Sluice read {format_count(tally.counts.records, 'committed record')} near the ends of {len(chosen)} of "
+            f"{format_count(count, 'partition')}. To check all records, run kubectl sluice topic verify"
         )
         read = read if chosen else "The topic has no committed records"
         return {type_: verdict._replace(message=f"{verdict.message}. {read}") for type_, verdict in verdicts.items()}
@@ -243,7 +243,7 @@ def _read_verdicts(topic: Topic, types: list[ConditionType], found: TopicDescrip
 
 
 def _explain_unread(error: Exception) -> DeliveryVerdict:
-    why = str(error) or f"Kafka didn't answer within {_TIMEOUT_SECONDS:g} s"
+    why = str(error) or f"Kafka didn't respond within {_TIMEOUT_SECONDS:g} s"
     reason = Reason.KAFKA_REFUSED if isinstance(error, CorruptBatchError) else Reason.KAFKA_UNREACHABLE
     if isinstance(error, KafkaError):
         reason, why = unknown_reason_of(error), error.message

@@ -161,7 +161,7 @@ def _keep_committed(batches: Sequence[RecordBatch], aborted: Sequence[tuple[int,
 def _open_batches(batches: Sequence[RecordBatch], where: str) -> Iterator[tuple[Sequence[RecordBatch], RecordColumns]]:
     """The records of batches of one codec, in parts that fit in memory."""
     records = sum(batch.records for batch in batches)
-    too_large = f"{where}, offset {batches[0].base_offset}: the batch is larger than the operator has memory for"
+    too_large = f"{where}, offset {batches[0].base_offset}: the batch is too large for the operator's memory"
     if records <= (_RECORDS_TOGETHER if len(batches) > 1 else _MOST_RECORDS):
         try:
             columns = scan_columns(BatchColumns.of(batches), where)

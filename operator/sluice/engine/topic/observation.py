@@ -139,7 +139,7 @@ async def _read_defaults(admin: KafkaAdmin, cluster: ClusterDescription) -> dict
             values = (await admin.describe_broker_configs([broker.id]))[broker.id]
             return topic_defaults({key: config.value for key, config in values.items()})
         except KafkaError as error:  # another may answer
-            logger.warning("what topics keep by default isn't known from broker %d: %s", broker.id, error)
+            logger.warning("Sluice can't read the default retention of topics from broker %d: %s", broker.id, error)
     return {}
 
 

@@ -29,7 +29,7 @@ _FIELDS_OF_THE_TOPIC: Final = (
 
 async def check_tenant(scan: TopicScan) -> Reports:
     """Step: refuse Topics with names outside the prefixes of their namespace's tenant."""
-    meanwhile = "Until then Sluice leaves the topic in Kafka as it is"
+    meanwhile = "Until then, Sluice doesn't change the topic in Kafka"
     return split_by_tenant_rules(scan.cluster, scan.resources, meanwhile)[1]
 
 

@@ -81,7 +81,7 @@ async def change_replica_counts(
         begin = {place: to for place, to in choice.begin.items() if place.topic not in refused}
         answers = await admin.reassign(begin) if begin else {}
     if begin:
-        _LOG.info("%s: %d partitions get another number of replicas", cluster.key, len(begin))
+        _LOG.info("%s: changing the number of replicas of %d partitions", cluster.key, len(begin))
         if not external:
             context.enqueue(cluster.key)  # whose reconciler removes the throttles
     errors: dict[str, Exception] = {**refused}
@@ -99,7 +99,9 @@ def _to_waiting_error(error: KafkaError) -> Exception:
     if not isinstance(error, KafkaRefusedError):
         return error
     return WaitingError(
-        error.reason, f"{error.message}. Its other partitions get theirs meanwhile", retry_after=COPYING_SECONDS
+        error.reason,
+        f"{error.message}. In the meantime, Sluice adds replicas to the topic's other partitions",
+        retry_after=COPYING_SECONDS,
     )
 
 
@@ -146,9 +148,13 @@ async def _place_replicas(
     if silent := sorted(racks.keys() - known.left.keys()):
         cause = f"the free disk space of {name_items('broker', list(map(str, silent)))} isn't known"
         if cluster.spec.external is None:
-            return {}, dict.fromkeys(growing, KafkaUnreachableError(f"{cause}: replicas are added as soon as it is"))
+            return {}, dict.fromkeys(
+                growing, KafkaUnreachableError(f"{cause}. Sluice adds the replicas as soon as it can check the space")
+            )
         topics = name_items("topic", sorted({place.topic for place in growing}), "get")
-        message = f"{topics} more replicas, though Sluice can't check whether the disks have room: {cause}"
+        message = (
+            f"{topics} more replicas, although Sluice can't check whether the disks have enough space, because {cause}"
+        )
         context.events.publish(cluster, "Warning", Reason.REASSIGNING, message)
     if cluster.spec.external is None and (unverified := (await read_broker_settings(admin, racks)).unverified):
         brokers = name_items("broker", [str(broker) for broker in sorted(unverified)], "use")
@@ -158,7 +164,7 @@ async def _place_replicas(
     return placement.placements, {
         place: KafkaRefusedError(
             Reason.REASSIGNMENT_BLOCKED,
-            f"the disks have no room for more replicas of topic {place.topic}: {known.shortage(short)}",
+            f"the disks don't have enough space for more replicas of topic {place.topic}: {known.shortage(short)}",
         )
         for place, short in placement.blocked.items()
     }

@@ -90,7 +90,7 @@ class _TopicCheck:
 
     def fail(self, type_: ConditionType, error: KafkaError) -> None:
         """Set a condition to Unknown because of Kafka's error."""
-        message = f"Sluice can't look at the topic's records, and deletes none: {error.message}"
+        message = f"Sluice can't check the topic's records, so it doesn't delete any: {error.message}"
         self.verdicts[type_] = RetentionVerdict(type_, None, unknown_reason_of(error), message)
 
 
@@ -253,7 +253,7 @@ class RetentionWatcher:
         try:
             folders = await admin.describe_log_dirs()
         except KafkaError as error:  # the condition says that the limit has no effect
-            logger.info("%s: brokers don't tell how full their disks are: %s", cluster, error)
+            logger.info("%s: the brokers don't report their disk usage: %s", cluster, error)
             return ()
         self._folders[cluster] = now, folders
         return folders
@@ -267,15 +267,18 @@ class RetentionWatcher:
         windows, notes = DeletionWindows(index.list("DeletedTopic")), {}
         for name, check in checks.items():
             if name in coming or held.find(cluster.key, name, check.described.id):
-                notes[name] = "Sluice deletes no records while a RetentionHold names the topic"
+                notes[name] = "Sluice deletes no records while a RetentionHold lists the topic"
             elif name in denied:
                 notes[name] = f"Sluice deletes no records of the topic, because {UNKNOWN_HOLD}. {FIND_HOLD}"
             elif any(map(is_catching_up, windows.of(cluster.key, name, check.described.id))):
-                notes[name] = "Sluice deletes no records while consumers can catch up after the topic's restore"
+                notes[name] = (
+                    "Sluice deletes no records during the grace period after the topic's restore, so that consumers "
+                    "can catch up"
+                )
             elif is_read_only(cluster):
                 notes[name] = "Sluice deletes no records, because the cluster is read-only"
             elif check.waits or current != cluster.generation:
-                notes[name] = "Sluice deletes no records until the change of the retention is applied or undone"
+                notes[name] = "Sluice deletes no records until the pending retention change is applied or undone"
         return notes
 
 
@@ -285,7 +288,7 @@ def list_unwatched_conditions(topic: Topic, reason: Reason) -> list[Condition]:
         return []
     types = (ConditionType.KEPT_UNTIL_CONSUMED, ConditionType.FLOOR_KEPT, ConditionType.CEILING_KEPT)
     true = {condition.type for condition in topic.status.conditions if condition.status == "True"}
-    why = "Sluice doesn't look at the topic's records while the Topic uses names outside of spec.tenants"
+    why = "Sluice doesn't check the topic's records while the Topic uses names that spec.tenants doesn't allow"
     return [make_condition(type_, None, reason, why) for type_ in types if type_.value in true]
 
 
@@ -351,7 +354,7 @@ async def _search(
     newest = group_answers_by_topic(await admin.each_offset(dict.fromkeys(places, NEWEST), topics=topics))
     for name, (topic, _, retention) in due.items():
         if (error := newest.errors.get(name)) is not None:
-            message = f"Sluice can't search the topic for records that are dated far ahead: {error.message}"
+            message = f"Sluice can't search the topic for records with timestamps far in the future: {error.message}"
             verdicts[topic.key] = RetentionVerdict(ConditionType.CEILING_KEPT, None, unknown_reason_of(error), message)
             continue
         harmless = latest_safe_timestamp(retention, now)

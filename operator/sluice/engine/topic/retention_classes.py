@@ -46,7 +46,7 @@ class TopicClasses:
         for topic, of in zip(named, classes, strict=True):
             why = explain_refused_class(topic.spec, scan.cluster, delays)
             if of is None or why is not None:
-                message = f"{why}. Until then the topic in Kafka stays as it is"
+                message = f"{why}. Until then, Sluice doesn't change the topic in Kafka"
                 errors[topic.key] = UserError(Reason.INVALID_SPEC, message)
             else:
                 ready.append(with_class(topic, of, delays))

@@ -67,7 +67,7 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
         error = error.add_problem(planned.message)
         problem = Problem(error.reason, error.message)
     if plan.create is not None and found is None:
-        raise KafkaUnreachableError(f"topic {kafka_name(topic)} was created, but no broker shows it yet")
+        raise KafkaUnreachableError(f"topic {kafka_name(topic)} was created, but no broker reports it yet")
     # What the finalizer is for may no longer be wanted, or be wanted from now on.
     if topic.status.floors or (topic.spec.deletion_policy is DeletionPolicy.DELETE and not plan.due):
         await add_finalizer(context, topic)
@@ -79,7 +79,7 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
         build = conditions.reconciling_conditions if problem.waiting else conditions.stalled_conditions
         own = build(topic, now, problem.reason, problem.message)
     elif moving:
-        message = f"replicas are being moved, so that each partition has {topic.spec.replicas}"
+        message = f"Sluice is changing the number of replicas of each partition to {topic.spec.replicas}"
         own = conditions.reconciling_conditions(topic, now, Reason.REASSIGNING, message)
     else:
         own = conditions.ready_conditions(topic, now, _list_warnings(topic, None if plan.create else found))
@@ -127,8 +127,8 @@ def _list_warnings(topic: Topic, adopted: TopicDescription | None) -> str:
     warnings = [] if topic.spec.retention else list(find_doubtful_limits(topic.spec.config))
     if topic.spec.allow_partition_increase:
         warnings.append(
-            "spec.allowPartitionIncrease allows every later increase of partitions, even a mistaken one: "
-            "remove it, and set spec.allowPartitions to the new number when you raise partitions"
+            "spec.allowPartitionIncrease allows every future increase of partitions, even an accidental one: remove "
+            "it, and set spec.allowPartitions to the new number when you raise partitions"
         )
     why = None if adopted is None else explain_protected_topic(topic, adopted)
     if adopted is not None and why is not None and topic.spec.deletion_policy is DeletionPolicy.DELETE:
@@ -162,7 +162,9 @@ def _publish_verdicts(
 def _publish_changes(context: Context, topic: Topic, plan: TopicChanges, problem: Problem | None) -> None:
     before = topic.status
     if plan.cuts:
-        message = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(plan.cuts)}"
+        message = (
+            f"the retention was shortened with your confirmation, so Kafka removes records: {', '.join(plan.cuts)}"
+        )
         context.events.publish(topic, "Warning", "RetentionShortened", ". ".join(filter(None, (message, plan.effect))))
     reported = {condition.reason for condition in before.conditions}
     if problem is not None and not problem.waiting and problem.reason.value not in reported:
@@ -173,16 +175,16 @@ def _publish_new_id(scan: TopicScan, topic: Topic, written: TopicStatus) -> None
     context, before = scan.context, topic.status
     if topic.key in scan.restored:
         message = (
-            f"topic {written.topic_name} was restored from an archive (its id was {before.topic_id} and is"
-            f" {written.topic_id}). The MessagingCluster's status.restore has the result"
+            f"topic {written.topic_name} was restored from an archive (its id changed from {before.topic_id} to "
+            f"{written.topic_id}). See status.restore of the MessagingCluster for the result"
         )
         context.events.publish(topic, "Normal", Reason.RESTORED, message)
     elif before.topic_id and written.topic_id and before.topic_id != written.topic_id:
-        records = describe_archived_copy(scan, topic, before.topic_id) or "Its former records are gone"
+        records = describe_archived_copy(scan, topic, before.topic_id) or "Its previous records are gone"
         context.events.publish(
             topic,
             "Warning",
             "TopicRecreated",
-            f"topic {written.topic_name} was deleted and created again (its id was {before.topic_id} and is "
-            f"{written.topic_id}). Committed offsets of groups may not fit the new topic. {records}",
+            f"topic {written.topic_name} was deleted and created again (its id changed from {before.topic_id} to "
+            f"{written.topic_id}). The committed offsets of consumer groups may not match the new topic. {records}",
         )

@@ -84,8 +84,10 @@ class TopicPass:
             except (KafkaError, WaitingError) as error:
                 self._unread.append(error.message)
             except Exception as error:  # noqa: BLE001 - it becomes the result
-                log_failure(logger, f"{self._topic.key}: the full pass failed", error)
-                self._unread.append(f"the pass ended with an internal error, which the operator's log shows: {error!r}")
+                log_failure(logger, f"{self._topic.key}: the full scan failed", error)
+                self._unread.append(
+                    f"the scan stopped because of an internal error (see the operator's log): {error!r}"
+                )
             await asyncio.to_thread(self._tally.finish)
             counts = self._tally.counts
             return await asyncio.to_thread(
@@ -147,7 +149,9 @@ class TopicPass:
             lambda: self._tally.add(memoryview(part.batches), part.aborted, place.partition, position, end)
         )
         if following == position:
-            raise KafkaUnreachableError("a transaction is open there" if part.stable <= position else "no records come")
+            raise KafkaUnreachableError(
+                "a transaction is open there" if part.stable <= position else "the broker returns no records"
+            )
         return following
 
     async def _read_archive(self, archive: Archive, percent: int, share: int) -> None:
@@ -229,7 +233,7 @@ class TopicVerifier:
             if task is not None:
                 task.cancel()
             run = TopicPass(self._context, cluster, topic, found)
-            task = asyncio.create_task(run.run(self._turns), name=f"full pass of {topic.key}")
+            task = asyncio.create_task(run.run(self._turns), name=f"full scan of {topic.key}")
             task.add_done_callback(lambda _: self._context.enqueue(topic.key))
             self._passes[topic.key] = run, task
         status = TopicVerification(

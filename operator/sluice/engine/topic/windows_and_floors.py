@@ -99,7 +99,9 @@ async def add_floors_and_windows(scan: TopicScan) -> Reports:
         floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
         refusals = (explain_remote_deletion(topic.spec, floor.class_, floor.at_least) for floor in floors)
         if why := next(filter(None, refusals), None):
-            errors[topic.key] = UserError(Reason.BELOW_FLOOR, f"{why}. Until then the topic in Kafka stays as it is")
+            errors[topic.key] = UserError(
+                Reason.BELOW_FLOOR, f"{why}. Until then, Sluice doesn't change the topic in Kafka"
+            )
         elif (floors, window) == (topic.status.floors, topic.status.deletion_window):
             ready.append(topic)
         else:
@@ -125,6 +127,9 @@ def _find_refusal(
         return UserError(Reason.IN_DELETION_WINDOW, why)
     if may_restore(window, topic.namespace, topic.annotations):
         context.enqueue(window.key)
-        message = f"Sluice is restoring topic {kafka_name(topic)}. If that lasts, {KIND} {window.name} says why"
+        message = (
+            f"Sluice is restoring topic {kafka_name(topic)}. If this takes a long time, see {KIND} {window.name} for "
+            "the reason"
+        )
         return WaitingError(Reason.PROGRESSING, message)
     return UserError(Reason.IN_DELETION_WINDOW, describe_taken_topic(window, topic.namespace))

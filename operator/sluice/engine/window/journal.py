@@ -57,7 +57,7 @@ class WindowJournal:
         # A backup can bring a window back, which then starts and ends once more.
         start = format_time(window.status.stopped_at) if fact in _UNDOINGS and window.status.stopped_at else ""
         entry = AuditEntry(fact, detail, start, job=f"{spec.former.namespace}/{spec.former.name}")
-        stays = f"topic {spec.topic_name} stays as it is"
+        stays = f"topic {spec.topic_name} is left unchanged"
         await self._context.audit.write(window, self._cluster, self._admin, [entry], stays)
 
     async def read_undoings(self) -> list[dict[str, Any]]:

@@ -46,7 +46,9 @@ class WindowTopics:
     def config(self, name: str) -> dict[str, ConfigValue]:
         """Settings of a topic that exists. Raises as `topic`."""
         if name not in self.configs.found:
-            raise self.configs.errors.get(name) or KafkaUnreachableError(f"no broker shows the settings of {name}")
+            raise self.configs.errors.get(name) or KafkaUnreachableError(
+                f"no broker returns the settings of topic {name}"
+            )
         return self.configs.found[name]
 
     def offsets(self, topic: TopicDescription) -> tuple[int, int]:
@@ -93,8 +95,12 @@ async def _read_acls(cluster: Cluster, admin: KafkaAdmin) -> WindowAcls:
     try:
         acls = await admin.describe_acls(None if external else EVERYBODY)
     except KafkaRefusedError as error:
-        why = "this Kafka has no authorizer" if error.code in NO_ACLS else "Sluice may not see this Kafka's ACLs"
+        why = (
+            "this Kafka cluster has no authorizer"
+            if error.code in NO_ACLS
+            else ("Sluice isn't allowed to read this Kafka cluster's ACLs")
+        )
         return WindowAcls(refused=why)
     if external and not (await admin.describe_cluster()).may_alter:
-        return WindowAcls(acls, external, "Sluice may not create ACLs in this Kafka")
+        return WindowAcls(acls, external, "Sluice isn't allowed to create ACLs in this Kafka cluster")
     return WindowAcls(acls, external, explain_ignored_acls(cluster))

@@ -109,13 +109,13 @@ class WindowSteps:
         if not is_open(window):
             await self._end_longer_retention()
             return
-        message = f"{window.key} was deleted, so topic {self._name} stays, with its former settings"
+        message = f"{window.key} was deleted, so topic {self._name} is kept, with its previous settings"
         try:
             await self._journal.audit(window, AuditFact.WINDOW_CANCELLED, message)
         except KafkaRefusedError as error:
             if window.status.until is not None or error.code not in SETTING_REFUSED:
                 raise
-            logger.warning("%s has never begun, and goes without an entry in the audit log: %s", window.key, error)
+            logger.warning("%s never started, and is removed without an entry in the audit log: %s", window.key, error)
         if self._topic is not None:
             await self._configure(restored_settings(window.status.settings))
         await self._allow_producers()
@@ -129,7 +129,9 @@ class WindowSteps:
     def _wait_for_former_window(self) -> None:
         first = self._first_open_window()
         if first is not None and first.key != self._window.key:  # deleted again while it was being restored
-            raise WaitingError(Reason.PROGRESSING, f"the topic's former window, {first.key}, is still being closed")
+            raise WaitingError(
+                Reason.PROGRESSING, f"the topic's previous deletion window, {first.key}, is still being closed"
+            )
 
     # A restore
 
@@ -197,8 +199,9 @@ class WindowSteps:
     async def _require_support(self, found: TopicDescription) -> None:
         if (lack := await find_support_error(self._admin, Capability.DELETION_WINDOWS, [found])) is not None:
             message = (
-                f"topic {self._name} stays as it is, and Sluice won't delete it: {lack.message}. To go without the"
-                " window, delete this DeletedTopic, and then the topic with Kafka's own tools"
+                f"topic {self._name} is left unchanged, and Sluice won't delete it: {lack.message}. To delete the "
+                "topic without a deletion window, delete this DeletedTopic, and then delete the topic with Kafka's "
+                "own tools"
             )
             raise KafkaRefusedError(lack.reason, message, code=lack.code)
 
@@ -206,7 +209,7 @@ class WindowSteps:
         """Restart the countdown if Kafka lacks the window's ACL or settings. This runs before they are repaired."""
         self._is_new, topics = self._window.status.until is None, self._scan.topics
         if write_block_and_settings.is_undone(self._window, topics.config(found.name), topics.rules, self._now):
-            await self._restart("Kafka no longer had its ACL or its settings")
+            await self._restart("the window's ACL or topic settings were missing in Kafka")
 
     async def _keep_records(self, found: TopicDescription) -> None:
         scan, config = self._scan, self._scan.topics.config(found.name)
@@ -266,7 +269,7 @@ class WindowSteps:
     async def _audit_opening(self, until: str) -> None:
         spec = self._window.spec
         deleted = f"{spec.deleted_by or NOT_RECORDED} deleted the Topic at {format_time(spec.deleted_at)}"
-        message = f"{deleted}; topic {self._name} stays{until}"
+        message = f"{deleted}; topic {self._name} is kept{until}"
         await self._journal.audit(self._window, AuditFact.WINDOW_OPENED, message, spec.deleted_by)
 
     # Its end
@@ -274,7 +277,7 @@ class WindowSteps:
     async def _delete_topic(self) -> Outcome:
         window, name, topic_id = self._window, self._name, self._window.spec.topic_id
         if status_recovery.was_undone(window, await self._journal.read_undoings()):
-            await self._restart("the audit log says that the deletion was undone")
+            await self._restart("the audit log shows that the deletion was undone")
             return Outcome(1.0)
         await read_fresh(self._context, window)
         if self._find_restoring_topic() is not None or self._find_hold() is not None:
@@ -333,7 +336,7 @@ class WindowSteps:
 
     async def _configure(self, changes: Mapping[str, str | None]) -> None:
         if changes:
-            logger.info("%s: settings of topic %s become %s", self._window.key, self._name, dict(changes))
+            logger.info("%s: changing the settings of topic %s to %s", self._window.key, self._name, dict(changes))
             for error in (await apply_config_changes(self._admin, {self._name: changes})).values():
                 raise error
 

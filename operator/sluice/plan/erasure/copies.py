@@ -72,7 +72,7 @@ def trace_copies(
                 reached += [target] if target not in reached else []
     for source, target, _ in of_groups:
         if target == start and source not in reached:
-            places[_label(source, start), f"{start.topic} has its dead letters"] = None
+            places[_label(source, start), f"{start.topic} contains its dead letters"] = None
     feeding = {(id(replay), source) for replay, source, target, _ in routes if target == start}
     for replay, source, target, why in routes:
         feeds = (id(replay), source) in feeding
@@ -101,14 +101,16 @@ def list_stray_copies(topic: str, disks: Mapping[int, Sequence[StrayFolder] | No
     for broker, folders in sorted(disks.items()):
         if count := sum(folder.may_be_of(topic) for folder in folders or ()):
             why = (
-                f"it had {format_count(count, 'stray folder')} of {topic}, which the erasure doesn't reach."
-                " status.strayFolders of the MessagingCluster lists the broker until Sluice has deleted them"
+                f"it contained {format_count(count, 'stray folder')} of {topic} (leftover replica data), which the "
+                "erasure doesn't remove. status.strayFolders of the MessagingCluster lists the broker until Sluice "
+                "has deleted the data"
             )
             copies.append(Copy(where=f"the disk of broker {broker}", why=why))
     if unseen := [str(broker) for broker, folders in sorted(disks.items()) if folders is None]:
         why = (
-            f"Sluice couldn't check for stray folders of {topic} there. A broker has them if its replicas were moved"
-            " while it was down, and shows them only if it runs, with the image of Sluice 0.4.0 or later"
+            f"Sluice couldn't check these disks for stray folders of {topic} (leftover replica data). A broker has "
+            "stray folders if its replicas were moved while it was down. It reports them only while it is running "
+            "with the image of Sluice 0.4.0 or later"
         )
         copies.append(Copy(where=f"unchecked disks of {name_items('broker', unseen)}", why=why))
     return copies
@@ -150,7 +152,11 @@ def _copy_routes(replay: CopyingReplay) -> Iterator[CopyRoute]:
             yield here, ClusterTopic(replay.target, dead), f"{job} uses it for dead letters of {name}"
         for route in redriven:
             origin = route["origin"]
-            yield ClusterTopic(replay.source, origin), here, f"it has dead letters of {origin}, which {job} redrives"
+            yield (
+                ClusterTopic(replay.source, origin),
+                here,
+                (f"it contains dead letters of {origin}, which {job} redrives"),
+            )
 
 
 def _places_in_sluice(replay: CopyingReplay, key: bytes | None) -> Iterator[tuple[str, str]]:
@@ -161,9 +167,12 @@ def _places_in_sluice(replay: CopyingReplay, key: bytes | None) -> Iterator[tupl
     text = key.decode(errors="replace") if key else None
     if text is not None and any(text in value for value in _all_strings(replay.spec.get("select"))):
         if replay.exists:
-            yield job, "its spec.select has the key"
+            yield job, "its spec.select contains the key"
         else:
-            yield "the audit log", f"spec.select of {job} had the key, and the audit log is never shortened"
+            yield (
+                "the audit log",
+                (f"spec.select of {job} contained the key, and entries in the audit log are never deleted"),
+            )
 
 
 def _all_strings(value: Any) -> Iterable[str]:

@@ -47,11 +47,13 @@ def corrected_expiry(
 def explain_expiry_delay(result: ErasureResult, target: ErasureTarget, now: datetime) -> str | None:
     """The reason that a key's records stay longer than the result says, such as a new hold; or None."""
     if target.hold is not None:
-        return f"{target.hold} now keeps all records of the topic, so those with the key stay until its end"
+        return (
+            f"{target.hold} now keeps all records of the topic, so the records with the key remain until the hold ends"
+        )
     if target.window is not None and result.gone_by is None:
         return (
-            f"{target.window} keeps the topic for its deletion window, so the records with the key stay until the"
-            " window ends. To end it now, set its spec.window to 0s"
+            f"{target.window} keeps the topic for its deletion window, so the records with the key remain until the "
+            "window ends. To end the window now, set spec.window of the DeletedTopic to 0s"
         )
     if is_erasure_overdue(result, now):
         return "the key's records should be gone by now: check whether the topic's retention was raised"
@@ -69,8 +71,8 @@ def explain_remaining_files(result: ErasureResult, target: ErasureTarget, now: d
         return None
     until = f" until {format_time(result.gone_by)}" if result.gone_by else ""
     return (
-        "no client can read the key's records any more. But untilConsumedBy leaves consumed records in their segments,"
-        f" so brokers' files may have them{until}"
+        "clients can no longer read the key's records. However, untilConsumedBy leaves consumed records in their "
+        f"segments, so the brokers' files may contain them{until}"
     )
 
 

@@ -114,9 +114,9 @@ def find_key_variants(topic: str, readings: Iterable[KeySearch]) -> list[Copy]:
     if not ids:
         return []
     why = (
-        "records there have a key that differs from this key only in bytes 2 to 5. If a schema registry's serializer"
-        " wrote the keys, these bytes are the schema's id: set spec.schema.keyFraming: Confluent in the Topic and"
-        " erase the key again, or erase the key with each of these ids too"
+        "these records have a key that differs from the erased key only in bytes 2 to 5. If a schema registry's "
+        "serializer wrote the keys, these bytes are the schema id. In that case, set spec.schema.keyFraming: "
+        "Confluent in the Topic and erase the key again, or erase the key with each of these ids too"
     )
     return [Copy(where=f"topic {topic}, under {name_items('schema id', [str(number) for number in ids])}", why=why)]
 

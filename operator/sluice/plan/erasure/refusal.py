@@ -60,7 +60,10 @@ class ErasureTarget:
         """A message if the MessagingCluster now points to another Kafka than the plan has searched; else None."""
         if plan.cluster_id in (None, self.kafka):
             return None
-        return f"{self.cluster.key} now points to another Kafka, and the key may still be in cluster {plan.cluster_id}"
+        return (
+            f"{self.cluster.key} now points to another Kafka cluster, and the key may still be in cluster "
+            f"{plan.cluster_id}"
+        )
 
     @property
     def compaction_lag(self) -> str | None:
@@ -97,7 +100,7 @@ def _explain_not_allowed(erasure: Erasure, target: ErasureTarget) -> str | None:
     if is_reserved(name):
         return f"topic {name} is reserved for Kafka or Sluice"
     if not allows_namespace(cluster, space):
-        return f"{cluster.key} doesn't allow objects of namespace {space}"
+        return f"{cluster.key} doesn't allow objects from namespace {space}"
     if is_read_only(cluster):
         return f"{cluster.key} is read-only. To erase keys there, set spec.external.readOnly to false"
     limits, used = Tenancy(cluster).of(space), UsedName(NameKind.TOPIC, name, "spec.topic")
@@ -105,8 +108,8 @@ def _explain_not_allowed(erasure: Erasure, target: ErasureTarget) -> str | None:
         return limits.explain_refusal(used)
     if space != cluster.namespace and (target.owner is None or target.owner.namespace != space):
         return (
-            f"no Topic in namespace {space} owns topic {name} of {cluster.key}. Create the Erasure in the namespace of"
-            " its Topic, or in that of the cluster"
+            f"no Topic in namespace {space} owns topic {name} of {cluster.key}. Create the Erasure in the Topic's "
+            "namespace, or in the cluster's namespace"
         )
     return None
 
@@ -116,9 +119,15 @@ def _explain_kept(erasure: Erasure, target: ErasureTarget) -> str | None:
     if target.hold is not None:
         return f"{target.hold} keeps all records of topic {name}. Erase the key after the topic's last hold has ended"
     if target.floors and target.method is ErasureMethod.COMPACTION:
-        return f"{describe_floor_promise(name, target.floors[0])}. Erase the key after that, if the topic still has it"
+        return (
+            f"{describe_floor_promise(name, target.floors[0])}. Erase the key after that time, if the topic still "
+            "contains it"
+        )
     if (window := target.window) is not None:
-        return f"{window} keeps topic {name} for its deletion window. Wait for its end, or restore the topic first"
+        return (
+            f"{window} keeps topic {name} for its deletion window. Wait until the window ends, or restore the topic "
+            "first"
+        )
     return None
 
 
@@ -132,7 +141,7 @@ def describe_floor_promise(name: str, floor: Floor) -> str:
 
 def describe_missing_topic(erasure: Erasure, target: ErasureTarget) -> str:
     """Say that neither Kafka nor an archive has the topic."""
-    return f"{target.cluster.key} has no topic {erasure.spec.topic}. Set its name in Kafka in spec.topic"
+    return f"{target.cluster.key} has no topic {erasure.spec.topic}. Set spec.topic to the topic's name in Kafka"
 
 
 def explain_kept_in_archives(name: str, plan: ErasurePlan, target: ErasureTarget, hold: str | None) -> str | None:
@@ -141,8 +150,8 @@ def explain_kept_in_archives(name: str, plan: ErasurePlan, target: ErasureTarget
         return f"{hold} keeps all records of topic {name}. Erase the key after the topic's last hold has ended"
     if target.floors and plan.partitions:
         return (
-            f"{describe_floor_promise(name, target.floors[0])}, and an archive has the topic too. Erase the key once"
-            " Kafka's retention has removed its records"
+            f"{describe_floor_promise(name, target.floors[0])}, and an archive also contains the topic. Erase the key "
+            "after Kafka's retention has removed its records"
         )
     return None
 
@@ -153,21 +162,24 @@ def _explain_changed(erasure: Erasure, target: ErasureTarget) -> str | None:
         return None if target.topic or target.has_archives else describe_missing_topic(erasure, target)
     if plan.topic_id in target.former_ids:
         return (
-            f"topic {name} was restored from an archive after the search, so it has other offsets, and may have the"
-            " key. Create another Erasure"
+            f"topic {name} was restored from an archive after the search, so its offsets have changed, and it may "
+            "contain the key. Create another Erasure"
         )
     if (other := target.explain_other_kafka(plan)) is not None:
         lowered = ", ".join(setting.name for setting in erasure.status.former_settings)
-        return f"{other}, where Sluice can't put back {lowered} of topic {name}" if lowered else other
+        return f"{other}, where Sluice can't restore {lowered} of topic {name}" if lowered else other
     if not plan.topic_id:
         return f"topic {name} was created after the search. Create another Erasure" if target.topic else None
     if target.topic is None or target.topic.id != plan.topic_id:
-        return f"topic {name} was deleted after the search. If it has the key again, create another Erasure"
+        return (
+            f"topic {name} was deleted after the search. If a new topic with that name contains the key, create "
+            "another Erasure"
+        )
     if target.method is not plan.method:
         return f"{CLEANUP_POLICY} of topic {name} was changed after the search. Create another Erasure"
     known = {setting.name for setting in erasure.status.former_settings}
     if known and (raised := [high.name for high in settings_to_lower(target.config) if high.name not in known]):
-        return f"{raised[0]} of topic {name} was raised after the erasure had begun. Create another Erasure"
+        return f"{raised[0]} of topic {name} was raised after the erasure had started. Create another Erasure"
     return None
 
 
@@ -175,7 +187,7 @@ def _explain_too_early(erasure: Erasure, target: ErasureTarget) -> str | None:
     if (long := target.compaction_lag) is None or erasure.spec.allow_early_compaction:
         return None
     return (
-        f"topic {erasure.spec.topic} keeps superseded records for {long} ({MIN_LAG}), and an erasure would have Kafka"
-        " remove the superseded records of all keys now. To accept that, erase the key with spec.allowEarlyCompaction"
-        " (--allow-early-compaction)"
+        f"topic {erasure.spec.topic} keeps superseded records for {long} ({MIN_LAG}), but an erasure would make Kafka "
+        "remove the superseded records of all keys now. To accept that, erase the key with spec.allowEarlyCompaction "
+        "(--allow-early-compaction)"
     )

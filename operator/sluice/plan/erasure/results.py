@@ -55,7 +55,7 @@ def plan_erasure(
 def describe_found_records(plan: ErasurePlan) -> str:
     """The records with the key, in words: ``3 records in partitions 0, 2``."""
     if not plan.partitions:
-        return "records that only archives have"
+        return "records that exist only in archives"
     records = format_count(sum(part.records for part in plan.partitions), "record")
     return f"{records} in {name_items('partition', [str(part.partition) for part in plan.partitions])}"
 
@@ -63,17 +63,20 @@ def describe_found_records(plan: ErasurePlan) -> str:
 def describe_for_approval(name: str, plan: ErasurePlan, target: ErasureTarget) -> str:
     """The text that tells approvers what the erasure would remove."""
     lag = target.compaction_lag if plan.partitions else None
-    others = f". All other keys lose their superseded records of the last {lag} (spec.allowEarlyCompaction)"
-    return f"topic {name} has the key ({describe_found_records(plan)}){others if lag else ''}"
+    others = (
+        f". The erasure also removes the superseded records of all other keys from the last {lag} "
+        "(spec.allowEarlyCompaction)"
+    )
+    return f"topic {name} contains the key ({describe_found_records(plan)}){others if lag else ''}"
 
 
 def not_found_result(name: str, key: bytes, now: datetime) -> ErasureResult:
     """The result for a topic that has no record with the key."""
     space = " The key begins or ends with a space or a line break." if key != key.strip() else ""
     message = (
-        f"no record of topic {name} has this key, so nothing was erased.{space} Keys are compared byte for byte: check"
-        " its spelling, and how producers encode it (quotes of JSON, a binary number, Avro, a schema's id). It is"
-        " also possible that the key's records are gone already"
+        f"no record of topic {name} has this key, so nothing was erased.{space} Keys are compared byte for byte, so "
+        "check the key's spelling and how producers encode it (for example with JSON quotes, as a binary number, in "
+        "Avro or with a schema id). The key's records may also have been deleted already"
     )
     return ErasureResult(phase=ErasurePhase.KEY_NOT_FOUND, at=now, message=message)
 
@@ -129,13 +132,13 @@ def _describe_expiry(
     name: str, plan: ErasurePlan, target: ErasureTarget, gone_by: datetime | None, rewrite: str | None
 ) -> str:
     there = (
-        f"the key is still in topic {name} ({describe_found_records(plan)}): "
-        "Kafka removes single keys only from compacted topics"
+        f"the key is still in topic {name} ({describe_found_records(plan)}), because Kafka can remove individual keys "
+        "only from compacted topics"
     )
     when = (
-        f"Its retention removes these records by {format_time(gone_by)}"
+        f"The topic's retention removes these records by {format_time(gone_by)}"
         if gone_by
-        else "Its settings promise no date by which they are gone"
+        else "The topic's settings don't guarantee a date by which these records are deleted"
     )
     if target.floors:
         return (
@@ -143,14 +146,14 @@ def _describe_expiry(
         )
     if target.hold or target.window:
         return f"{there}. {when}"
-    expression = " (status.result.rewrite is its select.value.cel)" if rewrite else ""
+    expression = " (use status.result.rewrite as its select.value.cel)" if rewrite else ""
     window = (
-        f". Its deletion window would keep the key for {target.coming_window} more: set spec.window of its DeletedTopic"
-        " to 0s"
+        f". The topic's deletion window would keep the key for another {target.coming_window}, so also set "
+        "spec.window of its DeletedTopic to 0s"
     )
     return (
-        f"{there}. {when}. To be rid of them{' earlier' if gone_by else ''}, copy the other records to a new topic with"
-        f" a ReplayJob{expression}, and delete this topic{window if target.coming_window else ''}"
+        f"{there}. {when}. To remove them{' earlier' if gone_by else ''}, copy the other records to a new topic with "
+        f"a ReplayJob{expression}, and delete this topic{window if target.coming_window else ''}"
     )
 
 
@@ -175,14 +178,14 @@ def proved_result(
     brokers = sorted({search.span.broker for search in before if search.span.broker is not None})
     left = last_places(since)
     message = (
-        f"Kafka has removed the key's {describe_found_records(plan)} of topic {name}, as read on"
-        f" {name_items('broker', [str(broker) for broker in brokers])} at {format_time(searched_until(since))}"
+        f"Kafka has removed the key's {describe_found_records(plan)} of topic {name}, as verified on "
+        f"{name_items('broker', [str(broker) for broker in brokers])} at {format_time(searched_until(since))}"
     )
     if left:
         kept = describe_duration(timedelta(milliseconds=min(int(target.values.get(TOMBSTONES_KEPT) or 0), 10**14)))
         message += (
-            f". The values are gone. The key itself stays in tombstones for at least {kept} ({TOMBSTONES_KEPT}), and"
-            " longer if a partition is idle. Then the phase becomes Erased"
+            f". The values are gone. The key itself remains in tombstones for at least {kept} ({TOMBSTONES_KEPT}), "
+            "and longer if a partition is idle. When the tombstones are gone, the phase becomes Erased"
         )
     phase = ErasurePhase.VALUES_ERASED if left else ErasurePhase.ERASED
     return ErasureResult(phase=phase, at=now, message=message, left=left, brokers=brokers)
@@ -192,14 +195,15 @@ def all_gone_result(
     name: str, plan: ErasurePlan, before: ErasureResult, now: datetime, *, topic_deleted: bool
 ) -> ErasureResult:
     """The final result, once the tombstones or expiring records that the result ``before`` had left are gone."""
-    how = "the topic was deleted" if topic_deleted else "no replica has these records or a tombstone for the key"
+    how = "the topic was deleted" if topic_deleted else "no replica contains these records or a tombstone for the key"
     message = (
         f"all records that had the key in topic {name} at {format_time(plan.searched_at)} are gone: {how}. Sluice "
-        "hasn't searched later records, since it no longer has the key"
+        "hasn't searched later records, because it no longer stores the key"
     )
     if not topic_deleted and before.gone_by is not None and now < before.gone_by:
         message += (
-            f". If DeleteRecords has removed them, brokers' files may have them until {format_time(before.gone_by)}"
+            ". If they were removed with DeleteRecords, the brokers' files may contain them until "
+            f"{format_time(before.gone_by)}"
         )
     return ErasureResult(phase=ErasurePhase.ERASED, at=now, message=message, brokers=before.brokers)
 
@@ -207,9 +211,9 @@ def all_gone_result(
 def written_again_result(name: str, place: RecordPlace, now: datetime) -> ErasureResult:
     """The result when a producer has written the key again, at ``place``, after the erasure began."""
     message = (
-        f"the key isn't erased: a producer wrote it to topic {name} again during the erasure (partition"
-        f" {place.partition}, offset {place.offset}). Earlier records have tombstones, and may be there still. Stop"
-        " what writes the key, then erase it again"
+        f"the key isn't erased, because a producer wrote it to topic {name} again during the erasure (partition "
+        f"{place.partition}, offset {place.offset}). Tombstones were written for the earlier records, but those "
+        "records may still exist. Stop the producer, and then erase the key again"
     )
     return ErasureResult(phase=ErasurePhase.WRITTEN_AGAIN, at=now, message=message, left=[place])
 
@@ -221,8 +225,8 @@ def stopped_result(status: ErasureStatus, why: str, now: datetime) -> ErasureRes
     if status.compaction is None:
         return ErasureResult(phase=ErasurePhase.REFUSED, at=now, message=f"nothing was erased: {why}")
     message = (
-        f"the erasure stopped before Sluice had verified that the records are gone: {why}. Tombstones that Sluice has"
-        " written stay, so consumers treat the key as deleted, and a later compaction removes its records"
+        f"the erasure stopped before Sluice had verified that the records are gone: {why}. Any tombstones that Sluice "
+        "has written remain, so consumers treat the key as deleted, and a later compaction removes its records"
     )
     return ErasureResult(phase=ErasurePhase.NOT_ERASED, at=now, message=message)
 
@@ -230,7 +234,7 @@ def stopped_result(status: ErasureStatus, why: str, now: datetime) -> ErasureRes
 def describe_compaction_wait(remaining: Sequence[KeySearch], ahead: RecordAhead | None) -> str:
     """The message of an erasure that waits for compaction."""
     brokers = [str(broker) for broker in sorted({reading.span.broker or 0 for reading in remaining})]
-    why = "Sluice waits for Kafka's log cleaner"
+    why = "Sluice is waiting for Kafka's log cleaner"
     if ahead:
         why = f"{_describe_ahead(ahead)}. Sluice tries again after that time"
     return f"{name_items('broker', brokers, 'have')} records with the key that aren't compacted yet. {why}"
@@ -238,16 +242,17 @@ def describe_compaction_wait(remaining: Sequence[KeySearch], ahead: RecordAhead 
 
 def _describe_ahead(ahead: RecordAhead) -> str:
     return (
-        f"The record at offset {ahead.offset} of partition {ahead.partition} is dated {format_time(ahead.at)}, ahead "
-        "of the clock, and Kafka doesn't close a segment before the time of its first record"
+        f"The record at offset {ahead.offset} of partition {ahead.partition} has a timestamp in the future "
+        f"({format_time(ahead.at)}), and Kafka doesn't close a segment before the timestamp of its first record"
     )
 
 
 def timed_out_result(status: ErasureStatus, now: datetime, ahead: RecordAhead | None = None) -> ErasureResult:
     """The result when Kafka hasn't removed the key's records within `ERASURE_TIMEOUT`."""
-    check = "Check that all brokers of the topic and their log cleaners run, and that no transaction stays open"
+    check = "Check that all brokers of the topic and their log cleaners are running, and that no transaction stays open"
     why = (
-        f"Sluice couldn't show within {describe_duration(ERASURE_TIMEOUT)} that all replicas have lost the key's"
-        f" records. {f'{_describe_ahead(ahead)}. Wait for that time' if ahead else check}. Then erase the key again"
+        f"Sluice couldn't verify within {describe_duration(ERASURE_TIMEOUT)} that the key's records were removed from "
+        f"all replicas. {f'{_describe_ahead(ahead)}. Wait for that time' if ahead else check}. Then erase the key "
+        "again"
     )
     return stopped_result(status, why, now)

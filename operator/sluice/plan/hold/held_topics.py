@@ -15,10 +15,12 @@ from sluice.plan.kafka_types import AclBinding, ConfigValue
 
 LOCKED: Final = (CLEANUP_POLICY, "remote.")
 """Prefixes of the settings that can't change during a hold. Tiered storage can make Kafka remove records, too."""
-UNKNOWN_HOLD: Final = "Kafka has the ACL of a hold on it (Deny Delete for User:*), and no RetentionHold names it"
+UNKNOWN_HOLD: Final = (
+    "the topic has a hold's ACL in Kafka (Deny Delete for User:*), although no RetentionHold lists the topic"
+)
 FIND_HOLD: Final = (
-    "If a RetentionHold was lost, for example in a restore of Kubernetes, apply it again, and release it when it is"
-    " over. Otherwise remove that ACL"
+    "If a RetentionHold was lost, for example in a restore of Kubernetes, apply it again, and release it when it is "
+    "no longer needed. Otherwise remove that ACL"
 )
 _HOLDS_NOTHING: Final = frozenset(
     reason.value
@@ -122,8 +124,8 @@ def describe_held_topic(name: str, hold: Key | None) -> str:
     if hold is None:
         return f"topic {name} isn't deleted, because {UNKNOWN_HOLD}. {FIND_HOLD}"
     return (
-        f"topic {name} isn't deleted, because {hold} keeps its records. Sluice deletes it when its last hold ends."
-        " To keep it after that, set spec.deletionPolicy: Retain"
+        f"topic {name} isn't deleted, because {hold} keeps its records. Sluice deletes the topic when its last hold "
+        "ends. To keep the topic after that, set spec.deletionPolicy: Retain"
     )
 
 

@@ -18,7 +18,7 @@ from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.record_lifetime import policies_in
 from sluice.plan.user.acl_lockout import SETTING
 
-LOCKOUT: Final = f"the first one would lock out all clients if {SETTING} is true there"
+LOCKOUT: Final = f"the first ACL would lock out all clients if {SETTING} is true there"
 _EFFECT_BEGINS: Final = re.compile(r"\. (?=[\w' ]+ last hold ends, |Sluice then deletes )")
 
 
@@ -34,7 +34,7 @@ def describe_active_hold(hold: RetentionHold, facts: HoldFacts, seconds: float, 
     if enforced:
         which = "" if enforced == topics else f" for {name_items('topic', enforced)}"
         sentences.append(
-            f"Kafka enforces that{which}: only super users can delete topics or records, or change settings"
+            f"Kafka enforces the hold{which}: only super users can delete topics or records, or change settings"
         )
     if watched := [name for name in topics if name not in enforced]:
         why = (
@@ -42,12 +42,12 @@ def describe_active_hold(hold: RetentionHold, facts: HoldFacts, seconds: float, 
             or f"no ACL applies to it, and {LOCKOUT}. Create ACLs for its clients, so that Kafka can enforce the hold"
         )
         sentences.append(
-            f"Sluice only watches {name_items('topic', watched)}, because {why}. Users who may delete topics or "
-            f"records in Kafka still can. Every {seconds:.0f} seconds, Sluice empties cleanup.policy again if it was "
-            "changed, and reports deleted records"
+            f"Sluice only watches {name_items('topic', watched)} and can't enforce the hold, because {why}. Users who "
+            f"are allowed to delete topics or records in Kafka can still do so. Every {seconds:.0f} seconds, Sluice "
+            "empties cleanup.policy again if it was changed, and reports deleted records"
         )
     if hold.deleting:
-        sentences.append("This object is being deleted, and stays until the hold is released")
+        sentences.append("This object is being deleted, but remains until the hold is released")
     return ". ".join(sentences)
 
 
@@ -107,12 +107,12 @@ def describe_hold_end(
         )
     if deleted:
         sentences.append(
-            "Within minutes after a topic's last hold ends, Kafka deletes what its settings don't keep"
-            f" ({join_some(deleted)})"
+            "Within minutes after a topic's last hold ends, Kafka deletes the records that are beyond its retention "
+            f"({join_some(deleted)})"
         )
     staying = (owner for owner in objects if kafka_name(owner) not in doomed)
     if trimmed := sorted(filter(None, map(_describe_trimming, staying))):
-        sentences.append(f"Sluice then deletes what untilConsumedBy doesn't keep ({join_some(trimmed)})")
+        sentences.append(f"Sluice then deletes the records that untilConsumedBy no longer keeps ({join_some(trimmed)})")
     nothing = "After a topic's last hold ends, Kafka deletes nothing, because the topic's own settings keep all records"
     return ". ".join(sentences) or nothing
 

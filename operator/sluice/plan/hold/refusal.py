@@ -15,17 +15,20 @@ from sluice.plan.text import name_items
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
 
-NOTHING_HELD: Final = "this RetentionHold holds nothing"
+NOTHING_HELD: Final = "this RetentionHold protects no records"
 
 
 def explain_refused_hold(spec: RetentionHoldSpec, now: datetime) -> str | None:
     """The reason to refuse the spec of a new hold, whichever user creates it; or None."""
     if spec.until is not None and end_of(spec.until) <= now:
-        return f"spec.until {spec.until} is in the past: set a later day, or leave it out to hold until the release"
+        return (
+            f"spec.until {spec.until} is in the past: set a later date, or omit the field to keep the hold until it "
+            "is released"
+        )
     if own := sorted(filter(is_reserved, spec.topics)):
         return (
-            f"{name_items('topic', own)} can't be held, because Kafka and Sluice compact or expire topics whose names "
-            "begin with __ or sluice- by themselves: remove them from spec.topics"
+            f"{name_items('topic', own)} can't be held, because topics whose names begin with __ or sluice- are "
+            "internal, and Kafka and Sluice need to compact or expire them: remove them from spec.topics"
         )
     return None
 
@@ -48,15 +51,16 @@ def find_hold_problem(
     if tiered:
         return Problem(
             Reason.INVALID_SPEC,
-            f"{NOTHING_HELD}, because {name_items('topic', tiered, 'have')} tiered storage: Kafka deletes remote "
-            "segments even if cleanup.policy is empty. Copy the records into a topic without tiered storage, with a "
-            "ReplayJob, and hold that one",
+            f"{NOTHING_HELD}, because {name_items('topic', tiered, 'use')} tiered storage, and Kafka deletes remote "
+            "segments even if cleanup.policy is empty. Use a ReplayJob to copy the records into a topic without "
+            "tiered storage, and hold that topic",
         )
     for name, error in sorted(kafka.items()):
         return Problem(
             Reason.KAFKA_REFUSED,
-            f"{NOTHING_HELD}, because Kafka refuses an empty cleanup.policy for topic {name}. Sluice needs the"
-            f" right AlterConfigs on the topic, and a Kafka that takes this value, as Apache Kafka does: {error}",
+            f"{NOTHING_HELD}, because Kafka refuses an empty cleanup.policy for topic {name}. Sluice needs the "
+            "AlterConfigs permission on the topic, and the cluster must accept an empty policy, as Apache Kafka does: "
+            f"{error}",
             waiting=True,
         )
     return None

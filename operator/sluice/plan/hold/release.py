@@ -31,7 +31,7 @@ def explain_bad_reason(text: str) -> str | None:
     """The refusal of a hold's release whose reason is empty or too long; else None."""
     if text.strip() and len(text) <= _MAX_REASON:
         return None
-    return f"{RELEASE_ANNOTATION} needs a reason of at most {_MAX_REASON:,} characters, which the audit log keeps"
+    return f"{RELEASE_ANNOTATION} needs a reason of at most {_MAX_REASON:,} characters, for the audit log"
 
 
 class HoldEnd(Model):
@@ -59,9 +59,11 @@ def find_hold_end(hold: RetentionHold, now: datetime) -> HoldEnd | None:
         message = f"{release.user} released this hold at {release.at}: {release.reason}"
         return HoldEnd(reason=Reason.RELEASED, message=message, released=release)
     if hold.spec.until is not None and end_of(hold.spec.until) <= now:
-        return HoldEnd(reason=Reason.EXPIRED, message=f"this hold is over, because it lasted until {hold.spec.until}")
+        return HoldEnd(
+            reason=Reason.EXPIRED, message=f"this hold has expired, because it was set to last until {hold.spec.until}"
+        )
     if hold.deleting and not hold.status.topics:
-        return HoldEnd(reason=Reason.RELEASED, message="this hold is over, because its object is being deleted")
+        return HoldEnd(reason=Reason.RELEASED, message="this hold has ended, because its object is being deleted")
     return None
 
 
@@ -85,8 +87,8 @@ def explain_lost_hold(
     for name, held in sorted(in_force.items()):
         if name not in present and (shared := sorted(set(topics) & set(held))):
             return (
-                f"this hold is over, but its topics stay held. By the audit log, RetentionHold {name} still holds"
-                f" {name_items('topic', shared)}, and that object is gone, as after a restore from a backup. Apply it "
-                "again under that name, and release it if it is no longer needed"
+                f"this hold has ended, but its topics remain held. According to the audit log, RetentionHold {name} "
+                f"still holds {name_items('topic', shared)}, but that object is missing, which can happen after a "
+                "restore from a backup. Apply it again under that name, and release it if it is no longer needed"
             )
     return None

@@ -73,7 +73,7 @@ class Overrides:
                 overrides.append(Override(window.key, _by_name([own])))
         # An erasure is last: none begins in a window, but a window may open during one.
         if (lowered := self._lowered.get(topic_id)) is not None:
-            why = f"{lowered.by} has Kafka compact the topic. Sluice applies the change afterwards"
+            why = f"{lowered.by} is compacting the topic. Sluice applies the change afterwards"
             overrides.append(Override(lowered.by, lowered.former, tuple(LOWERED), Reason.PROGRESSING, why))
         return overrides
 

@@ -24,20 +24,22 @@ def warn_of_unfinished_changes(bodies: Sequence[Body]) -> list[str]:
     if not names:
         return []
     return [
-        f"{name_items('topic', sorted(names), 'have')} the temporary settings of a deletion window or an Erasure. These"
-        " go on only with a MessagingCluster of this name"
+        f"{name_items('topic', sorted(names), 'have')} the temporary settings of a deletion window or an Erasure. The "
+        "window or Erasure can continue only while a MessagingCluster with this name exists"
     ]
 
 
 def describe_waiting_window(window: DeletedTopic) -> str:
     """The message of a DeletedTopic with a deletion window whose MessagingCluster doesn't exist."""
-    state = "is neither deleted nor restored" if is_open(window) else "doesn't get its own retention back"
+    state = "can't be deleted or restored" if is_open(window) else "can't return to its own retention"
     return _describe_wait(window, f"topic {window.spec.topic_name} {state}")
 
 
 def describe_waiting_erasure(erasure: Erasure) -> str:
     """The message of an Erasure that has lowered its topic's settings, and whose MessagingCluster doesn't exist."""
-    return _describe_wait(erasure, f"the erasure can't end, and topic {erasure.spec.topic} keeps its lowered settings")
+    return _describe_wait(
+        erasure, f"the erasure can't finish, and topic {erasure.spec.topic} keeps its lowered settings"
+    )
 
 
 def describe_manual_undo(resource: AnyResource) -> str | None:
@@ -61,9 +63,10 @@ def describe_manual_undo(resource: AnyResource) -> str | None:
 def _describe_wait(resource: AnyResource, consequence: str) -> str:
     undo = describe_manual_undo(resource)
     return (
-        f"{cluster_key(resource.spec.cluster_ref, resource.namespace)} doesn't exist, so {consequence}. Apply that"
-        f" cluster again. If its Kafka has another MessagingCluster now, keep both until this {resource.key.kind} has"
-        " ended" + (f". Deleting this object leaves its changes in Kafka. {undo}" if undo else "")
+        f"{cluster_key(resource.spec.cluster_ref, resource.namespace)} doesn't exist, so {consequence}. Apply that "
+        "MessagingCluster again. If another MessagingCluster now refers to the same Kafka cluster, keep both until "
+        f"this {resource.key.kind} has ended"
+        + (f". Deleting this object leaves its changes in Kafka. {undo}" if undo else "")
     )
 
 

@@ -69,7 +69,7 @@ def explain_protected_topic(topic: Topic, described: TopicDescription) -> str | 
         case TopicOrigin.CREATED:
             return None
         case TopicOrigin.ADOPTED:
-            return "it wasn't created for this object"
+            return "Sluice didn't create it for this Topic object"
         case _:
             return "an earlier release of Sluice didn't record whether it was created for this object"
 
@@ -77,7 +77,7 @@ def explain_protected_topic(topic: Topic, described: TopicDescription) -> str | 
 def describe_needed_consent(described: TopicDescription) -> str:
     """The instruction for a user who wants the topic or its replicas removed."""
     if not described.id:
-        return "use Kafka's own tools (the topic has no id for spec.allowRemovalOf to name)"
+        return "use Kafka's own tools (the topic has no id that you could set in spec.allowRemovalOf)"
     return f"set spec.allowRemovalOf: {described.id}"
 
 
@@ -87,7 +87,7 @@ def delete_command(topic: Topic, described: TopicDescription) -> str:
     It creates the object again, with the consent, and with the finalizer, so that it can be deleted at once.
     """
     if not described.id:
-        return "Kafka's own tools (the topic has no id for spec.allowRemovalOf to name)"
+        return "Kafka's own tools (the topic has no id that you could set in spec.allowRemovalOf)"
     name = f"{topic.key.kind.lower()}s.{GROUP}/{topic.name}"
     spec = {
         "clusterRef": topic.spec.cluster_ref.manifest(),

@@ -265,7 +265,7 @@ def _spec_problem(spec: TopicSpec) -> Problem | None:
     if wanted_config(spec) != spec.config:
         return Problem(
             Reason.UNCLEAN_ELECTION_REFUSED,
-            f"spec.{NO_UNCLEAN_ELECTION}. Until then the topic uses its cluster's default",
+            f"spec.{NO_UNCLEAN_ELECTION}. Until the setting is removed, the topic uses its cluster's default",
         )
     return None
 
@@ -280,8 +280,8 @@ def _refuse_too_few_brokers(name: str, replicas: int, brokers: Sequence[Broker],
     return Problem(
         Reason.TOO_FEW_BROKERS,
         f"topic {name} needs {format_count(replicas, 'replica')}{why}, but only "
-        f"{format_count(len(brokers), 'broker', 'serve')}: {remedy} spec.replicas, or add brokers. Sluice retries "
-        "by itself",
+        f"{format_count(len(brokers), 'broker', 'are')} available: {remedy} spec.replicas, or add brokers. Sluice "
+        "retries automatically",
         waiting=True,
     )
 
@@ -295,9 +295,8 @@ def _refuse_fewer_replicas(name: str, replicas: int, topic: TopicDescription, pr
     most = max(len(part.replicas) for part in topic.partitions)
     return Problem(
         Reason.FEWER_REPLICAS_REFUSED,
-        f"topic {name} keeps its {most} replicas, though spec.replicas is {replicas}, because "
-        f"{protection}. To remove the surplus, {describe_needed_consent(topic)}. To keep them, set spec.replicas: "
-        f"{most}",
+        f"topic {name} keeps its {most} replicas, though spec.replicas is {replicas}, because {protection}. To remove "
+        f"the extra replicas, {describe_needed_consent(topic)}. To keep them, set spec.replicas: {most}",
     )
 
 
@@ -314,28 +313,28 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
     if spec.partitions < number:
         return Problem(
             Reason.PARTITION_DECREASE,
-            f"topic {name} has {format_count(number, 'partition')}, and Kafka can't remove any: set spec.partitions "
-            f"to {number}, or leave that field out. To have fewer, create another topic and copy the records with a "
-            "ReplayJob",
+            f"topic {name} has {format_count(number, 'partition')}, and Kafka can't remove partitions: set "
+            f"spec.partitions to {number}, or omit the field. If you need fewer partitions, create another topic and "
+            "copy the records with a ReplayJob",
         ), None
     if _may_grow(spec) or observed.written is False:
         return None, spec.partitions
     if observed.written is None:
         return Problem(
             Reason.PARTITION_INCREASE_REFUSED,
-            f"topic {name} keeps its {format_count(number, 'partition')} for now: some have no leader that answers, "
-            "so Sluice can't tell whether the topic has records whose order would break. Sluice retries by "
-            f"itself. To add partitions in any case, set spec.allowPartitions: {spec.partitions}",
+            f"topic {name} keeps its {format_count(number, 'partition')} for now. Some partitions have no reachable "
+            "leader, so Sluice can't check whether the topic contains records whose order would break. Sluice retries "
+            f"automatically. To add partitions anyway, set spec.allowPartitions: {spec.partitions}",
             waiting=True,
         ), None
     readers = f" ({name_items('ConsumerGroup', observed.readers, 'read')} this topic)" if observed.readers else ""
     return Problem(
         Reason.PARTITION_INCREASE_REFUSED,
-        f"topic {name} keeps its {format_count(number, 'partition')}, because it has records: with {spec.partitions}"
-        " partitions, new records of a key could go to another partition than earlier ones, and lose their order."
-        " Running consumers without auto.offset.reset=earliest would skip the first records of a new partition"
-        f"{readers}. To accept that, set spec.allowPartitions: {spec.partitions}. Otherwise set spec.partitions back"
-        f" to {number}",
+        f"topic {name} keeps its {format_count(number, 'partition')}, because it contains records. With "
+        f"{spec.partitions} partitions, new records of a key could go to a different partition than its earlier "
+        "records, which breaks their order. Running consumers without auto.offset.reset=earliest would skip the first "
+        f"records of a new partition{readers}. To accept that, set spec.allowPartitions: {spec.partitions}. Otherwise "
+        f"set spec.partitions back to {number}",
     ), None
 
 
@@ -347,14 +346,14 @@ def _cuts_problem(name: str, refused: Sequence[RetentionCut], observed: Observed
     if observed.written is None:
         return Problem(
             Reason.SHORTER_RETENTION_REFUSED,
-            f"the retention of topic {name} isn't shortened for now ({changes}): some partitions have no "
-            "leader that answers, so Sluice can't tell whether the topic has records to lose. Sluice retries "
-            "by itself",
+            f"the retention of topic {name} isn't shortened for now ({changes}). Some partitions have no reachable "
+            "leader, so Sluice can't check whether the topic contains records that would be deleted. Sluice retries "
+            "automatically",
             waiting=True,
         )
     return Problem(
         Reason.SHORTER_RETENTION_REFUSED,
-        f"the shorter retention of topic {name} waits for consent, because deleted records can't be restored: "
+        f"the shorter retention of topic {name} needs confirmation, because deleted records can't be restored: "
         f"{changes}. {describe_retention_choice(refused, of_class=observed.classed)}",
     )
 

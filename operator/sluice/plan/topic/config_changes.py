@@ -76,9 +76,9 @@ def describe_ignored_keys(name: str, values: Mapping[str, str | None]) -> str:
     """The message about keys that keep ``values`` though Kafka has accepted other values."""
     kept = ", ".join(f"{key} is still {'not set' if value is None else value}" for key, value in sorted(values.items()))
     return (
-        f"Kafka accepted the configuration of topic {name}, but ignored a part of it: {kept}. Some "
-        "providers don't allow these keys to be changed: remove them from spec.config, or ask the "
-        "provider. Sluice tries again when the spec changes"
+        f"Kafka accepted the configuration of topic {name}, but ignored part of it: {kept}. Some providers don't "
+        "allow these keys to be changed: remove them from spec.config, or ask the provider. Sluice tries again when "
+        "the spec changes"
     )
 
 

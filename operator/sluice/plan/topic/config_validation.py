@@ -73,7 +73,7 @@ def find_doubtful_limits(config: Mapping[str, str]) -> Iterator[str]:
         if re.fullmatch(r"[0-9]{1,5}", text := config.get(name, "")) and int(text) < least:
             remedy = f"add a unit, as in {text}{meant}" if int(text) else "set -1 for no limit"
             yield (
-                f"{name} is only {format_count(int(text), unit)}, so Kafka deletes records almost at once. If you "
+                f"{name} is only {format_count(int(text), unit)}, so Kafka deletes records almost immediately. If you "
                 f"meant more, {remedy}"
             )
     if re.fullmatch(r"[0-9]{5,9}", text := config.get(RETENTION_MS, "")):
@@ -89,25 +89,25 @@ def find_doubtful_limits(config: Mapping[str, str]) -> Iterator[str]:
 def _explain_name(name: str, text: str, version: str | None) -> SettingFault:
     definitions = load_definitions(version)
     if name in _FIELDS:
-        return SettingFault(name, f"{name} is no setting of topics: set spec.{_FIELDS[name]}", everywhere=True)
+        return SettingFault(name, f"{name} isn't a topic setting: set spec.{_FIELDS[name]}", everywhere=True)
     for own in definitions.values():
         is_of_brokers = name in own.synonyms
         if is_of_brokers or (name.endswith(tuple(_MILLISECONDS)) and own.name == f"{name.rpartition('.')[0]}.ms"):
-            what = "a setting of brokers: in a topic," if is_of_brokers else "no setting of topics:"
-            sentence = f'{name} is {what} set {own.name}: "{_in_milliseconds(name, text[:_SHOWN])}"'
+            what = "is a broker setting: for a topic," if is_of_brokers else "isn't a topic setting:"
+            sentence = f'{name} {what} set {own.name}: "{_in_milliseconds(name, text[:_SHOWN])}"'
             return SettingFault(name, sentence, everywhere=True)
     if (elsewhere := load_definitions().get(name)) is not None:
-        sentence = f"Kafka {version} no longer has {name}: remove it"
+        sentence = f"Kafka {version} no longer supports {name}: remove it"
         if elsewhere.versions:
-            sentence = f"Kafka {version} doesn't have {name}: remove it, or run Kafka {elsewhere.versions[0]}"
+            sentence = f"Kafka {version} doesn't support {name}: remove it, or run Kafka {elsewhere.versions[0]}"
         return SettingFault(name, sentence, everywhere=False)
     if name.rpartition(".")[2] in ("days", "seconds") and f"{name.rpartition('.')[0]}.ms" in definitions:
         stem, _, unit = name.rpartition(".")
-        return SettingFault(name, f'{name} is no setting of topics: set {stem}.ms: "{text[:_SHOWN]}{unit[0]}"', True)
+        return SettingFault(name, f'{name} isn\'t a topic setting: set {stem}.ms: "{text[:_SHOWN]}{unit[0]}"', True)
     public = (d.name for d in definitions.values() if d.versions and not d.name.startswith("internal."))
     meant = _find_similar(re.sub(r"[_-]", ".", name), public)
     remedy = f"did you mean {meant}? If not, remove it" if meant else "remove it"
-    return SettingFault(name, f"{name[:_SHOWN]} is no setting of topics in Apache Kafka 4: {remedy}", everywhere=False)
+    return SettingFault(name, f"{name[:_SHOWN]} isn't a topic setting in Apache Kafka 4: {remedy}", everywhere=False)
 
 
 def _find_similar(text: str, known: Iterable[str]) -> str | None:
@@ -122,7 +122,7 @@ def _advise_value(definition: SettingDefinition, text: str) -> str:
         wrong = next((item for item in split_list(text) if parse_value(definition, item) is None), text)
         meant = _find_similar(wrong, definition.words)
         allowed = f"{', '.join(definition.words[:-1])} or {definition.words[-1]}"
-        several = ", or both with a comma" if definition.type == "LIST" else ""
+        several = ", or both separated by a comma" if definition.type == "LIST" else ""
         return f": did you mean {meant}? Set {allowed}{several}" if meant else f": set {allowed}{several}"
     if definition.type == "BOOLEAN":
         return ": set true or false"
@@ -131,7 +131,7 @@ def _advise_value(definition: SettingDefinition, text: str) -> str:
     if _GROUPED.fullmatch(text[:_SHOWN]):
         return f": set only digits, as in {re.sub('[^0-9]', '', text[:_SHOWN])}"
     if found := AMBIGUOUS_POINT.search(text):
-        return f", because {found[0]} has two meanings: write {' or '.join(list_meanings(found[0]))}"
+        return f", because {found[0]} is ambiguous: write {' or '.join(list_meanings(found[0]))}"
     if name.endswith(".ms") and (found := _MONTHS.fullmatch(text)):
         minutes = f", or {found[1]}min for minutes" if found[2] in "mM" else ""
         return f": set {count_days(int(found[1]))}d for {format_count(int(found[1]), 'month')}{minutes}"
@@ -140,7 +140,7 @@ def _advise_value(definition: SettingDefinition, text: str) -> str:
     if name.endswith(".bytes") and (found := _DECIMAL_SIZE.fullmatch(text)):
         power = "kmgtp".index(found[2].lower()) + 1
         decimal = round(float(found[1]) * 1000) * 1000 ** (power - 1)
-        return f", which has two meanings: set {found[1]}{found[2].upper()}iB (powers of 1024) or {decimal}"
+        return f", which is ambiguous: set {found[1]}{found[2].upper()}iB (powers of 1024) or {decimal}"
     if name.endswith(".bytes"):
         return ": set whole bytes, or a size such as 512KiB, 100MiB or 1GiB"
     return ": set a whole number"

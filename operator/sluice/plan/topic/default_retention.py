@@ -126,15 +126,16 @@ def _problem(spec: MessagingClusterSpec, refused: Losses, kept: Mapping[str, Ret
     if not known:
         return Problem(
             Reason.SHORTER_RETENTION_REFUSED,
-            f"the cluster's default retention isn't shortened for now ({changes}): some partitions of topics "
-            f"that use it ({topics}) have no leader that answers, so Sluice can't tell whether they have "
-            "records to lose. Sluice retries by itself",
+            f"the cluster's default retention isn't shortened for now ({changes}). Some partitions of topics that use "
+            f"the default ({topics}) have no reachable leader, so Sluice can't check whether they contain records "
+            "that would be deleted. Sluice retries automatically",
             waiting=True,
         )
     return Problem(
         Reason.SHORTER_RETENTION_REFUSED,
-        "the cluster's shorter default retention waits for consent, because deleted records can't be restored: "
-        f"{changes}. Topics that use the default and have records: {topics}. {describe_retention_choice(shown_cuts)}",
+        "the cluster's shorter default retention needs confirmation, because deleted records can't be restored: "
+        f"{changes}. Topics that use the default and contain records: {topics}. "
+        f"{describe_retention_choice(shown_cuts)}",
     )
 
 

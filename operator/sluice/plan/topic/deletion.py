@@ -43,7 +43,7 @@ def explain_kept_topic(
     if description.internal or is_reserved(description.name):
         return "it belongs to Kafka or Sluice itself"
     if seen.other_manager is not None:
-        return f"{seen.other_manager} manages it, too, through another MessagingCluster for the same Kafka"
+        return f"{seen.other_manager} also manages it, through another MessagingCluster for the same Kafka cluster"
     if (protected := explain_protected_topic(topic, description)) is not None:
         return f"{protected}. To delete it with all its records: {delete_command(topic, description)}"
     return None
@@ -51,4 +51,4 @@ def explain_kept_topic(
 
 def describe_foreign_topic(topic: Topic) -> str:
     """The reason why a topic stays whose name is outside its namespace's prefixes."""
-    return f"spec.tenants of its cluster doesn't give this name to namespace {topic.namespace}"
+    return f"spec.tenants of its cluster doesn't allow this name for namespace {topic.namespace}"

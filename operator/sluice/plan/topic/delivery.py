@@ -15,9 +15,9 @@ from sluice.plan.topic.partitioners import DeliveryVerdict, WriterTally
 REPLICATED: Final = (Delivery.AT_LEAST_ONCE, Delivery.EXACTLY_ONCE)
 """The guarantees under which no acknowledged record may be lost."""
 _UNSEEN: Final = {
-    Delivery.AT_LEAST_ONCE: "whether writers retry failed sends, or when consumers commit",
-    Delivery.EXACTLY_ONCE: "whether an application sends a record twice, or consumers read with read_committed",
-    Delivery.AT_MOST_ONCE: "whether a writer sends a record twice, or consumers commit before their work",
+    Delivery.AT_LEAST_ONCE: "whether producers retry failed sends, or when consumers commit their offsets",
+    Delivery.EXACTLY_ONCE: "whether an application sends a record twice, or whether consumers use read_committed",
+    Delivery.AT_MOST_ONCE: "whether a producer sends a record twice, or whether consumers commit before processing",
 }
 
 
@@ -30,15 +30,15 @@ def explain_unsafe_replication(
     if replicas < 2:
         cause = "the topic has 1 replica"
         remedy = f"set spec.replicas to 3, and {IN_SYNC} in spec.config to 2"
-        remedy = f"add brokers, since the cluster has only one. Then {remedy}" if brokers == 1 else remedy
+        remedy = f"add brokers, because the cluster has only one. Then {remedy}" if brokers == 1 else remedy
     elif config.get(IN_SYNC) == "1":
-        cause, remedy = f"the topic has {IN_SYNC} 1", "set that key in spec.config to 2"
+        cause, remedy = f"the topic's {IN_SYNC} is 1", "set that key in spec.config to 2"
         remedy += ". With 2 replicas, writes then fail while a broker is down" if replicas == 2 else ""
     elif config.get(UNCLEAN) == "true":
-        cause, remedy = f"the topic has {UNCLEAN} true", 'set that key in spec.config to "false"'
+        cause, remedy = f"the topic's {UNCLEAN} is true", 'set that key in spec.config to "false"'
     else:
         return None
-    return f"spec.delivery is {delivery}, but {cause}, so a broker's loss can lose acknowledged records: {remedy}"
+    return f"spec.delivery is {delivery}, but {cause}, so acknowledged records can be lost if a broker fails: {remedy}"
 
 
 def assess_replication(delivery: Delivery, replicas: int, config: Mapping[str, str], brokers: int) -> DeliveryVerdict:
@@ -46,7 +46,7 @@ def assess_replication(delivery: Delivery, replicas: int, config: Mapping[str, s
     if (why := explain_unsafe_replication(delivery, replicas, config, brokers)) is not None:
         return DeliveryVerdict(False, Reason.UNSAFE_REPLICATION, why)
     if hidden := [key for key in (IN_SYNC, UNCLEAN) if key not in config]:
-        message = f"the topic has {replicas} replicas, but Kafka doesn't show its {' and '.join(hidden)}"
+        message = f"the topic has {replicas} replicas, but Kafka doesn't report its {' and '.join(hidden)}"
         return DeliveryVerdict(None, Reason.NO_EVIDENCE, message)
     message = f"the topic has {replicas} replicas, {IN_SYNC} {config[IN_SYNC]}, and no unclean elections"
     return DeliveryVerdict(True, Reason.KEPT, message)
@@ -62,18 +62,23 @@ def is_unfit(writer: WriterTally, delivery: Delivery | None) -> bool:
 def assess_writers(writers: Collection[WriterTally], delivery: Delivery) -> DeliveryVerdict:
     """Whether the writers whose records were read are idempotent, or use transactions."""
     if not writers:
-        return DeliveryVerdict(None, Reason.NO_EVIDENCE, "no writer was seen")
-    unseen, seen = f"A log doesn't show {_UNSEEN[delivery]}", format_count(sum(w.records for w in writers), "record")
+        return DeliveryVerdict(None, Reason.NO_EVIDENCE, "no records from producers were found")
+    unseen, seen = f"Sluice can't check {_UNSEEN[delivery]}", format_count(sum(w.records for w in writers), "record")
     unfit = sorted((writer for writer in writers if is_unfit(writer, delivery)), key=lambda writer: -writer.records)
     if not unfit:
-        how = "in a transaction" if delivery is Delivery.EXACTLY_ONCE else "with idempotence, which implies acks=all"
-        return DeliveryVerdict(True, Reason.KEPT, f"each of {seen} was written {how}. {unseen}")
+        how = "in transactions" if delivery is Delivery.EXACTLY_ONCE else "with idempotence, which implies acks=all"
+        return DeliveryVerdict(
+            True, Reason.KEPT, f"all records that were checked ({seen}) were written {how}. {unseen}"
+        )
     some = f"{sum(writer.records for writer in unfit):,} of {seen} came from {join_some(list(map(str, unfit)), 3)}"
     if delivery is Delivery.EXACTLY_ONCE:
-        message = f"{some}, outside of transactions: give each writer a transactional.id. {unseen}"
+        message = f"{some}, outside of transactions: set a transactional.id in each producer. {unseen}"
         return DeliveryVerdict(False, Reason.NOT_TRANSACTIONAL, message)
     if delivery is Delivery.AT_MOST_ONCE:
-        message = f"{some}, whose retries can repeat records: set enable.idempotence=true, or retries=0. {unseen}"
+        message = f"{some}, whose retries can duplicate records: set enable.idempotence=true, or retries=0. {unseen}"
         return DeliveryVerdict(None, Reason.NO_EVIDENCE, message)
-    message = f"{some}, whose acks a log doesn't show: set enable.idempotence=true in each writer. {unseen}"
+    message = (
+        f"{some}, so they may not have been written with acks=all: set enable.idempotence=true in each producer. "
+        f"{unseen}"
+    )
     return DeliveryVerdict(False, Reason.NOT_IDEMPOTENT, message)

@@ -60,17 +60,17 @@ def assess_late_records(
         for place, before in older.items():
             records += max(0, before - max(known.get(place, 0), 0 if recent else ends[place].start))
     message = (
-        f"Kafka can delete them before atLeast: {retention.at_least} of retention class {retention.class_} is over, or"
-        " has done so"
+        "Kafka may delete them, or may already have deleted them, before the minimum retention of class "
+        f"{retention.class_} (atLeast: {retention.at_least}) has passed"
     )
     finding = update_finding(last.late if last else None, records, message, now)
     if finding is None:
         message = f"Sluice has found no record whose timestamp is too old for atLeast: {retention.at_least}"
         return RetentionVerdict(ConditionType.FLOOR_KEPT, True, Reason.KEPT, message), None
     message = (
-        f"up to {format_count(finding.records, 'record', 'were')} written with old timestamps, most recently before"
-        f" {format_time(finding.at)}. {finding.message}. To keep what is left, raise `keep` of the class, or create a"
-        " RetentionHold"
+        f"up to {format_count(finding.records, 'record', 'were')} written with old timestamps (last detected at "
+        f"{format_time(finding.at)}). {finding.message}. To keep the remaining records, raise `keep` of the class, or "
+        "create a RetentionHold"
     )
     return RetentionVerdict(ConditionType.FLOOR_KEPT, False, Reason.LATE_RECORDS, message, news=records > 0), finding
 
@@ -111,9 +111,10 @@ def assess_future_records(retention: AppliedRetention, ahead: Mapping[TopicParti
     """
     places = [f"offset {at} of {place}" for place, at in sorted(ahead.items())]
     message = (
-        f"Kafka keeps records beyond atMost: {retention.at_most} of retention class {retention.class_}, because it"
-        f" deletes nothing behind a record that is dated far ahead ({join_some(places)}). A deleted record counts "
-        "until its segment is gone. Copy the records that you still need, then delete each partition's records up to "
-        "the next segment with kafka-delete-records.sh"
+        f"Kafka keeps records beyond atMost: {retention.at_most} of retention class {retention.class_}, because a "
+        f"record with a timestamp far in the future ({join_some(places)}) blocks the deletion of all later records. "
+        "Deleting only that record isn't enough, because its timestamp applies to its whole segment. Copy the records "
+        "that you still need, and then delete each partition's records up to the next segment with "
+        "kafka-delete-records.sh"
     )
     return RetentionVerdict(ConditionType.CEILING_KEPT, False, Reason.FUTURE_RECORDS, message)

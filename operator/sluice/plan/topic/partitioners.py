@@ -11,7 +11,7 @@ from sluice.api.choices import Partitioner
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic_verification import WriterKind
-from sluice.plan.text import format_count, join_some
+from sluice.plan.text import format_count, is_or_are, join_some
 
 HASHES: Final = (Partitioner.MURMUR2, Partitioner.CRC32, Partitioner.FNV1A)
 MOST_EVIDENCE: Final = 64
@@ -37,8 +37,8 @@ class DeliveryVerdict(NamedTuple):
 CUSTOM_VERDICT: Final = DeliveryVerdict(
     None,
     Reason.UNKNOWN_PARTITIONER,
-    "Sluice doesn't know where a custom partitioner puts a key. To find keys that are in two partitions, run kubectl"
-    " sluice topic verify",
+    "Sluice can't check which partition a custom partitioner selects for a key. To find keys that are in more than "
+    "one partition, run kubectl sluice topic verify",
 )
 
 
@@ -81,7 +81,7 @@ class WriterTally:
     fits: Sequence[PartitionerFit | None] = ()
 
     def __str__(self) -> str:
-        several = "writers without a producer id" if self.kind is WriterKind.PLAIN else "further producers"
+        several = "producers without idempotence" if self.kind is WriterKind.PLAIN else "other producers"
         who = several if self.producer_id is None else f"producer {self.producer_id}"
         return f"{who} (partition {self.example[0]}, offset {self.example[1]})"
 
@@ -158,40 +158,50 @@ def assess_keys(
     """
     keyed, misplaced = sum(writer.keyed for writer in writers), sum(writer.misplaced for writer in writers)
     if partitions == 1:
-        message = "the topic has one partition, which keeps all keys in order and shows no writer's partitioner"
+        message = (
+            "the topic has only one partition, so all keys stay in order, and Sluice can't detect the producers' "
+            "partitioner"
+        )
         return DeliveryVerdict(None, Reason.NO_EVIDENCE, message)
     if not keyed:
-        return DeliveryVerdict(None, Reason.NO_EVIDENCE, "no record with a key was seen")
+        return DeliveryVerdict(None, Reason.NO_EVIDENCE, "no record with a key was found")
     seen = format_count(keyed, "record")
     if not misplaced:
-        return DeliveryVerdict(True, Reason.KEPT, f"{declared} explains the partition of each of {seen} with a key")
-    where = f"of {seen} with a key, {declared} would put {misplaced:,} into other partitions"
+        return DeliveryVerdict(
+            True,
+            Reason.KEPT,
+            f"all records with a key that were checked ({seen}) are in the partition that {declared} selects",
+        )
+    where = f"{misplaced:,} of {seen} with a key {is_or_are(misplaced)} not in the partition that {declared} selects"
     found = [(writer, fit) for writer in sorted(writers, key=lambda writer: -writer.misplaced) for fit in writer.fits]
     if wrong := [
-        f"{fit.partitioner} ({_DEFAULT_OF[fit.partitioner]}) fits {writer}"
+        f"the records of {writer} match {fit.partitioner} ({_DEFAULT_OF[fit.partitioner]})"
         for writer, fit in found
         if fit is not None and fit.partitioner is not declared
     ]:
-        remedy = f"Configure each writer with {declared}, or correct spec.partitioner"
+        remedy = f"Configure each producer to use {declared}, or correct spec.partitioner"
         return DeliveryVerdict(False, Reason.WRONG_PARTITIONER, f"{where}: {join_some(wrong, 3)}. {remedy}")
     if narrow := [
-        f"{name_fit(fit, partitions)} fits {writer}"
+        f"the records of {writer} match {name_fit(fit, partitions)}"
         for writer, fit in found
         if fit is not None and initial is not None and fit.partitions < initial
         if not _may_predate_growth(writer, declared, range(initial, partitions))
     ]:
         why = (
-            "The topic never had so few partitions: a replay has kept the partition numbers of another topic, or a"
-            " writer uses only some partitions. Copy with target.partitioning: ByKey, or correct the writer"
+            "The topic never had so few partitions, so either a replay kept the partition numbers of another topic, "
+            "or a producer uses only some partitions. Copy with target.partitioning: ByKey, or correct the producer"
         )
         return DeliveryVerdict(False, Reason.WRONG_PARTITIONER, f"{where}: {join_some(narrow, 3)}. {why}")
     if unknown := [str(writer) for writer, fit in found if fit is None]:
-        why = "The partitioner is a custom one, partitions were chosen explicitly, or the records are too few to tell"
-        message = f"{where}, and no known partitioner fits {join_some(unknown, 3)}. {why}"
+        why = (
+            "Either a custom partitioner was used, the partitions were chosen explicitly, or there are too few "
+            "records to identify the partitioner"
+        )
+        message = f"{where}, and no known partitioner matches the records of {join_some(unknown, 3)}. {why}"
         return DeliveryVerdict(None, Reason.UNKNOWN_PARTITIONER, message)
-    earlier = join_some([f"{name_fit(fit, partitions)} fits {writer}" for writer, fit in found], 3)
+    earlier = join_some([f"the records of {writer} match {name_fit(fit, partitions)}" for writer, fit in found], 3)
     why = (
-        f"They were written before the topic had {partitions} partitions, by a replay that kept the partition numbers"
-        " of another topic, or by a writer that uses only some partitions"
+        f"These records were written before the topic had {partitions} partitions, or by a replay that kept the "
+        "partition numbers of another topic, or by a producer that uses only some partitions"
     )
     return DeliveryVerdict(None, Reason.PARTITIONS_ADDED, f"{where}: {earlier}. {why}")

@@ -59,7 +59,7 @@ def class_consents(cluster: Body | None, name: str | None) -> dict[str, str | No
 def shortening_detail(what: str, cuts: Iterable[str], consents: Mapping[str, str | None]) -> dict[str, Any]:
     """The fields of the audit log's entry on a shorter retention."""
     users, changes = sorted({by for by in consents.values() if by}), list(cuts)
-    given = "; ".join(f"{by or NOT_RECORDED} consented to {consent}" for consent, by in sorted(consents.items()))
+    given = "; ".join(f"{by or NOT_RECORDED} confirmed {consent}" for consent, by in sorted(consents.items()))
     message = ". ".join(filter(None, (f"Sluice shortens {what}: {', '.join(changes)}", given)))
     return {"changes": changes, "message": message, **({"by": ", ".join(users)} if users else {})}
 

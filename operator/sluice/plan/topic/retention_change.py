@@ -140,32 +140,35 @@ class RetentionChange:
         had, wanted = self.had, self.wanted
         if had is None and wanted and [cut.key for cut in refused] == [KEEP] and wanted.until_consumed_by:
             yield (
-                "If the Topic is from a backup and nothing has changed, give that consent: without its status, Sluice"
-                " can't tell that it has deleted consumed records before"
+                "If the Topic was restored from a backup and nothing has changed, add that confirmation. Without the "
+                "Topic's status, Sluice doesn't know that it was already deleting consumed records"
             )
         for cut in refused:
             if cut.new is not None and self._is_earlier(cut.key) and consents_to(self._consents[cut.key], cut.new):
                 yield (
-                    f"The consent to {cut.key} was set before this change, and doesn't apply to it: remove the consent,"
-                    " apply the Topic, and set the consent again"
+                    f"The confirmation of {cut.key} was set before this change, and doesn't apply to it: remove the "
+                    "confirmation, apply the Topic, and set the confirmation again"
                 )
         if self._is_lowered and had and wanted and _extra_ms(wanted) >= _extra_ms(had):
             if self._consents.get(_OF_CLASS) != wanted.keep:
-                yield f"To consent for all its Topics, set {_OF_CLASS}: {wanted.keep} in retention class {had.class_}"
+                yield (
+                    f"To confirm the change for all Topics of the class, set {_OF_CLASS}: {wanted.keep} in retention "
+                    f"class {had.class_}"
+                )
             elif self._is_earlier(_OF_CLASS):
                 yield f"In retention class {had.class_}, {describe_spent_consent(wanted.keep)}"
         if had and had.at_least and (describe_lowered_floor(had, wanted) or _keep_ms(wanted) < _keep_ms(had)):
             yield (
-                f"Retention class {had.class_} promised atLeast: {had.at_least} for the records that the topic has, and"
-                " this change can delete them earlier"
+                f"Retention class {had.class_} guaranteed atLeast: {had.at_least} for the topic's existing records, "
+                "and this change can delete them earlier"
             )
 
 
 def describe_spent_consent(keep: str) -> str:
     """The message that the consent of a class doesn't count, with the steps to give it again."""
     return (
-        f"{_OF_CLASS}: {keep} was set before this change, and doesn't count for it: remove it, apply the cluster, and"
-        " set it again"
+        f"{_OF_CLASS}: {keep} was set before this change, and doesn't apply to it: remove the field, apply the "
+        "MessagingCluster, and set the field again"
     )
 
 
@@ -217,7 +220,10 @@ def describe_lowered_floor(had: AppliedRetention | None, has: AppliedRetention |
     if now is not None and milliseconds(now) >= milliseconds(had.at_least):
         return None
     promise = f"atLeast: {now} of retention class {has.class_}" if has and now else "no atLeast"
-    return f"the topic had atLeast: {had.at_least} of retention class {had.class_}, and has {promise} now"
+    return (
+        f"the topic had the minimum retention atLeast: {had.at_least} of retention class {had.class_}, and has "
+        f"{promise} now"
+    )
 
 
 def describe_raised_ceiling(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
@@ -229,8 +235,8 @@ def describe_raised_ceiling(had: AppliedRetention | None, has: AppliedRetention 
         return None
     promise = f"atMost: {now} of retention class {has.class_}" if has and now else "no atMost"
     return (
-        f"the topic had atMost: {had.at_most} of retention class {had.class_}, and has {promise} now. That also applies"
-        " to the records that it has already"
+        f"the topic had the maximum retention atMost: {had.at_most} of retention class {had.class_}, and has "
+        f"{promise} now. The change also applies to existing records"
     )
 
 

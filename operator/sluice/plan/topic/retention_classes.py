@@ -104,9 +104,9 @@ def explain_tight_class(class_: RetentionClass, delays: DeletionDelays) -> str |
     least = keep + delays.check_ms + delays.delete_ms + needed
     rounded = least if least < _HOUR else -(-least // _MINUTE) * _MINUTE
     return (
-        f"retention class {class_.name} can't guarantee atMost: {class_.at_most}, because Kafka deletes whole"
-        f" segments, and looks for old ones every {in_short(delays.check_ms)}. Set atMost: {in_short(rounded)} or more,"
-        " or lower `keep`"
+        f"retention class {class_.name} can't guarantee atMost: {class_.at_most}, because Kafka deletes whole "
+        f"segments, and checks for expired segments only every {in_short(delays.check_ms)}. Set atMost: "
+        f"{in_short(rounded)} or more, or lower `keep`"
     )
 
 
@@ -126,7 +126,7 @@ def explain_refused_class(spec: TopicSpec, cluster: Cluster, delays: DeletionDel
         there = [class_.name for class_ in cluster.spec.retention.classes] if cluster.spec.retention else []
         return (
             f"{cluster.key} has no retention class {spec.retention.class_}"
-            + (f" (its classes: {join_some(there)})" if there else "")
+            + (f" (available classes: {join_some(there)})" if there else "")
             + ". Set another class in spec.retention, or add this one to spec.retention.classes of the cluster"
         )
     if delays is not None and (why := explain_tight_class(of, delays)) is not None:
@@ -151,14 +151,14 @@ def _find_conflict(spec: TopicSpec, class_: RetentionClass, delays: DeletionDela
     longest = spec.config.get(MAX_LAG, "").strip()
     if MIN_LAG in wanted and longest.isdecimal() and int(longest) < milliseconds(class_.keep):
         return (
-            f"retention class {class_.name} has compaction wait for its `keep`, {class_.keep}, so Kafka refuses a"
-            f" shorter {MAX_LAG}. Remove that from spec.config, or set another class"
+            f"retention class {class_.name} delays compaction for {class_.keep} (`keep`), so Kafka refuses a shorter "
+            f"{MAX_LAG}. Remove that setting from spec.config, or set another class"
         )
     if not (twice := sorted(wanted.keys() & spec.config.keys() - {CLEANUP_POLICY})):
         return None
     reasons = "; ".join(f"{key}, because {wanted[key].why}" for key in twice)
     return (
-        f"spec.config has settings that retention class {class_.name} sets itself ({reasons}). Remove them from "
+        f"spec.config contains settings that retention class {class_.name} controls ({reasons}). Remove them from "
         "spec.config, or set another class"
     )
 
@@ -176,13 +176,14 @@ def _check_policy(spec: TopicSpec, class_: RetentionClass) -> str | None:
         )
     if "compact" in policies and class_.at_most is not None:
         return (
-            f"retention class {class_.name} has atMost, which Kafka can't guarantee for a compacted topic: compaction"
-            " merges old segments with newer ones, and the old records stay with them. Set a class without atMost. To"
-            " remove the records of a key, create an Erasure"
+            f"retention class {class_.name} has atMost, which Kafka can't guarantee for a compacted topic, because "
+            "compaction merges old segments with newer segments and so postpones their deletion. Set a class without "
+            "atMost. To remove the records of a key, create an Erasure"
         )
     if "compact" in policies and _cap(spec) is not None:
         return (
-            "a compacted topic can't have untilConsumedBy, since compaction waits for no group. Remove untilConsumedBy"
+            "a compacted topic can't have untilConsumedBy, because compaction doesn't wait for consumer groups. "
+            "Remove untilConsumedBy"
         )
     return None
 
@@ -199,9 +200,9 @@ def explain_ended_compaction(
         return None
     other_class = ", and a class without atMost" if has_ceiling else ""
     return (
-        f"topic {name} is compacted, and retention class {spec.retention.class_} would end that. To keep it compacted,"
-        f' set {CLEANUP_POLICY}: "{config[CLEANUP_POLICY].value}" in spec.config{other_class}. To end its compaction,'
-        f" set {CLEANUP_POLICY}: delete. Until then the topic in Kafka stays as it is"
+        f"topic {name} is compacted, and retention class {spec.retention.class_} would turn off its compaction. To "
+        f'keep it compacted, set {CLEANUP_POLICY}: "{config[CLEANUP_POLICY].value}" in spec.config{other_class}. To '
+        f"turn off compaction, set {CLEANUP_POLICY}: delete. Until then, Sluice doesn't change the topic in Kafka"
     )
 
 
@@ -230,7 +231,7 @@ def explain_remote_deletion(spec: TopicSpec, name: str, at_least: str) -> str | 
         return None
     return (
         f"with {_DROP_REMOTE}, Kafka could delete records in tiered storage before atLeast: {at_least} of retention "
-        f"class {name} is over. Remove it from spec.config"
+        f"class {name} has passed. Remove the setting from spec.config"
     )
 
 
@@ -254,9 +255,9 @@ def _check_cap(cap: str, class_: RetentionClass, delays: DeletionDelays | None) 
     unit = next((unit for unit in (_HOUR, _MINUTE) if highest >= unit), 1)
     remedy = f"Set {in_short(highest - highest % unit)} or less" if highest > 0 else "Remove untilConsumedBy"
     return (
-        f"untilConsumedBy.atMost: {cap} is too long for retention class {class_.name}: its records have to be"
-        f" gone after {class_.at_most} (`atMost`), and the class itself keeps them for {class_.keep} (`keep`)."
-        f" {remedy}, or set another class"
+        f"untilConsumedBy.atMost: {cap} is too long for retention class {class_.name}. The class requires records to "
+        f"be deleted within {class_.at_most} (`atMost`), and already keeps them for {class_.keep} (`keep`). {remedy}, "
+        "or set another class"
     )
 
 
@@ -286,8 +287,8 @@ def check_cluster_classes(old: Body | None, spec: MessagingClusterSpec, topics: 
     gone = {class_.get("name") for class_ in before.get("classes") or ()} - {of.name for of in classes}
     for name, having in _by_class(topics, gone).items():
         yield (
-            f"retention class {name} can't be removed, because {name_items('Topic', having, 'have')} it. Set another "
-            "class in their spec.retention first"
+            f"retention class {name} can't be removed, because {name_items('Topic', having, 'use')} it. Set another "
+            "class in spec.retention of each Topic first"
         )
     former = (read_what_is_known(RetentionClass, class_) for class_ in before.get("classes") or ())
     had = {class_.name: class_ for class_ in former if class_ is not None}
@@ -312,8 +313,8 @@ def _explain_misfits(
     if conflicts:
         names = sorted(conflicts)
         yield (
-            f"retention class {new.name} can't be changed like this before {name_items('Topic', names, 'are')} "
-            f"changed. In {names[0]}, {conflicts[names[0]]}"
+            f"this change of retention class {new.name} conflicts with {name_items('Topic', names)}, which you must "
+            f"change first. In {names[0]}, {conflicts[names[0]]}"
         )
 
 
@@ -336,11 +337,11 @@ def describe_longer_retention(retention: Retention, topics: Iterable[Body]) -> l
         again = any(is_consent_spent(body["status"]["retention"], of.keep) for body in bodies)
         warnings.append(
             f"{name_items('Topic', having, 'keep')} records for longer than {of.keep}, because the lower `keep` of "
-            f"retention class {of.name} needs consent. {describe_total_loss(bodies)}. "
+            f"retention class {of.name} needs confirmation. {describe_total_loss(bodies)}. "
             + (
                 f"In the class, {describe_spent_consent(of.keep)}"
                 if again
-                else f"To consent, set allowShorterKeep: {of.keep} in the class"
+                else f"To confirm the change, set allowShorterKeep: {of.keep} in the class"
             )
         )
     return warnings

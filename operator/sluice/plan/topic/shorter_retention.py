@@ -131,7 +131,9 @@ def describe_retention_choice(refused: Sequence[RetentionCut], *, of_class: bool
     """The changes of the spec that keep the records or delete them; ``of_class``: the topic has a retention class."""
     consent = ", ".join(f'{cut.key}: "{cut.new}"' for cut in refused if cut.new is not None)
     keep = ", ".join(f'{cut.key}: "{cut.old}"' for cut in refused)
-    alternative = f". To agree, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
+    alternative = (
+        f". To confirm the change, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
+    )
     undo = "undo the change of spec.retention or of its class" if of_class else f"set {keep} in spec.config"
     if of_class and (policy := next((cut.old for cut in refused if cut.key == CLEANUP_POLICY), None)):
         undo = f'set {CLEANUP_POLICY}: "{policy}" in spec.config, and undo any change of spec.retention or of its class'
@@ -146,7 +148,7 @@ def describe_cuts(cuts: Sequence[RetentionCut]) -> str:
 def _describe_times(cut: RetentionCut) -> str:
     if cut.key != RETENTION_MS or not (cut.new or "").isdecimal():
         return ""
-    old = in_short(int(cut.old)) if cut.old.isdecimal() else "for ever"
+    old = in_short(int(cut.old)) if cut.old.isdecimal() else "forever"
     return f" ({old} → {in_short(int(cut.new or 0))})"
 
 

@@ -85,12 +85,16 @@ def _first_left(shorter: RetentionCuts, contents: TopicContents, place: TopicPar
 def describe_shortening(records: int, size: int | None, groups: Iterable[str], replays: Iterable[str]) -> str:
     """A sentence on how many records and bytes a shorter retention deletes, and which readers still need them."""
     if records == 0:
-        return "No record is beyond the new limit yet"
+        return "No record exceeds the new limit yet"
     about = "" if size is None else f" (about {format_bytes(size)}{'' if size >= 1024 else ' bytes'})"
     readers = [
         name_items(noun, names) for noun, names in (("group", sorted(groups)), ("replay", sorted(replays))) if names
     ]
-    needed = f"Still needed by {' and by '.join(readers)}" if readers else "No group or replay still needs them"
+    needed = (
+        f"Some of them are still needed by {' and by '.join(readers)}"
+        if readers
+        else "No group or replay still needs them"
+    )
     return f"This deletes up to {format_count(records, 'record')}{about}. {needed}"
 
 

@@ -178,10 +178,10 @@ def assess_backlog(
     if lost is not None:
         reason = Reason.UNCONSUMED_DELETED
         loss = (
-            f"up to {format_count(lost.records, 'unconsumed record', 'were')} deleted, "
-            f"most recently before {format_time(lost.at)}"
+            f"up to {format_count(lost.records, 'unconsumed record', 'were')} deleted (last detected at "
+            f"{format_time(lost.at)})"
         )
-        sentences = [f"{loss}: {lost.message}", f"Now {state}", *sentences[1:]]
+        sentences = [f"{loss}: {lost.message}", f"Currently, {state}", *sentences[1:]]
     verdict = RetentionVerdict(
         ConditionType.KEPT_UNTIL_CONSUMED, lost is None, reason, ". ".join(sentences), news=records > 0
     )
@@ -209,36 +209,41 @@ def _find_lost(backlog: Backlog, deleted: Positions, last: RetentionWatch | None
         )
     behind = [group for group, at in backlog.groups.items() if any(at[place] < starts[place] for place in starts)]
     return by_others, (
-        f"before Sluice saw {name_items('group', sorted(behind or backlog.rule.groups))} commit these records, either "
-        f"their extra time ran out (untilConsumedBy.atMost: {backlog.rule.at_most}), or a client deleted them"
+        f"Sluice didn't see {name_items('group', sorted(behind or backlog.rule.groups))} commit these records before "
+        f"they were deleted. Either their extra retention ran out (untilConsumedBy.atMost: {backlog.rule.at_most}), "
+        "or a client deleted them"
     )
 
 
 def _describe_kept(backlog: Backlog, kept: Positions, due_at: datetime | None, now: datetime) -> tuple[Reason, str]:
     """Reason and message for the records that are kept for groups: those before ``kept``."""
     rule = backlog.rule
-    state = f"no record older than {backlog.keep} is still to be consumed by {name_items('group', sorted(rule.groups))}"
+    state = (
+        f"no record older than {backlog.keep} is waiting to be consumed by {name_items('group', sorted(rule.groups))}"
+    )
     if kept:
         groups = name_items("group", find_affected_readers(backlog.groups, backlog.ends, kept))
         state = f"records older than {backlog.keep} are kept for {groups}"
     risks = []
     if due_at is not None:
         state += (
-            f". Kafka can delete the oldest from {format_time(due_at)} on, when its extra time runs out (atMost:"
-            f" {rule.at_most})"
+            f". Kafka can delete the oldest of them after {format_time(due_at)}, when its extra retention runs out "
+            f"(atMost: {rule.at_most})"
         )
         if (due_at - now).total_seconds() * 1000 <= milliseconds(rule.at_most) / 2:
             risks.append("raise untilConsumedBy.atMost")
     if near := [backlog.disks[place] for place in backlog.ends if backlog.is_full(place, _DISK_WARNING)]:
         disk = max(near)
         state += (
-            f". The disk of broker {disk.broker} is {disk.percent}% full, and from {rule.while_disk_below} on Sluice"
-            f" deletes unconsumed records older than {backlog.keep}"
+            f". The disk of broker {disk.broker} is {disk.percent}% full. At {rule.while_disk_below}, Sluice deletes "
+            f"unconsumed records older than {backlog.keep}"
         )
         risks.append("add disk space")
     if not risks:
         return Reason.KEPT, state
-    return Reason.UNCONSUMED_AT_RISK, f"{state}. To lose none, let the consumers catch up, or {' and '.join(risks)}"
+    return Reason.UNCONSUMED_AT_RISK, (
+        f"{state}. To avoid losing records, let the consumers catch up, or {' and '.join(risks)}"
+    )
 
 
 def _list_warnings(backlog: Backlog) -> Iterable[str]:
@@ -254,10 +259,10 @@ def _list_warnings(backlog: Backlog) -> Iterable[str]:
         )
     if undated := [str(place.partition) for place, limit in sorted(backlog.limits.items()) if limit.is_undated]:
         yield (
-            f"In {name_items('partition', undated)}, records have no timestamp, so Sluice can't tell their age. It"
-            " deletes neither them nor later records, even on a full disk. Kafka deletes them, consumed or not, after"
-            f" {backlog.keep} plus {backlog.rule.at_most}. Have the producers set timestamps, or set"
-            " message.timestamp.type: LogAppendTime on the topic"
+            f"In {name_items('partition', undated)}, records have no timestamp, so Sluice can't determine their age. "
+            "Sluice doesn't delete these records or later records, even on a full disk. Kafka deletes them, consumed "
+            f"or not, after {backlog.keep} plus {backlog.rule.at_most}. Make the producers set timestamps, or set "
+            "message.timestamp.type: LogAppendTime on the topic"
         )
     if backlog.rule.while_disk_below is not None and backlog.ends.keys() - backlog.disks.keys():
-        yield "Brokers don't tell Sluice how full their disks are, so whileDiskBelow has no effect"
+        yield "The brokers don't report their disk usage, so whileDiskBelow has no effect"

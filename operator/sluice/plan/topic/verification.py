@@ -99,20 +99,21 @@ def sum_up_pass(
         verdicts.append(assess_keys(writers, baseline, partitions, topic.status.initial_partitions))
     problems = [verdict.message for verdict in verdicts if verdict.is_true is False]
     doubts = [verdict.message for verdict in verdicts if verdict.is_true is None]
-    doubts += [] if writers or unread else ["the topic has no records to judge"]
+    doubts += [] if writers or unread else ["the topic has no records to check"]
     share = f"one key in {counts.one_key_in}"
     if counts.split_examples:
         number = format_count(max(counts.split_keys * counts.one_key_in, len(counts.split_examples)), "key", "are")
-        number = number if counts.one_key_in == 1 else f"by a sample of {share}, about {number}"
+        number = number if counts.one_key_in == 1 else f"based on a sample of {share}, about {number}"
         problems.append(
-            f"{number} in more than one partition, which breaks their order. To repair it, replay the topic into a new"
-            " one with target.partitioning: ByKey"
+            f"{number} in more than one partition, which breaks the order of the records. To repair the topic, replay "
+            "it into a new topic with target.partitioning: ByKey"
         )
     elif counts.one_key_in > 1 and any(writer.misplaced for writer in writers):  # else one hash places all keys
         doubts.append(f"the topic has over {MAX_KEYS:,} keys, so only {share} was searched for in other partitions")
     if counts.has_more_versions:
         unread = [
-            f"values name over {MAX_SCHEMA_IDS} schema ids, and others weren't counted: check the framing",
+            f"the values refer to more than {MAX_SCHEMA_IDS} schema ids, and further ids weren't counted: check "
+            "spec.schema.framing",
             *unread,
         ]
     in_log, archived = counts.versions or (Counter(), Counter())
@@ -151,8 +152,9 @@ def _list_unknown_versions(topic: Topic, in_log: Counter[int | str | None]) -> I
     if unknown := [name for name in in_log if name is not None and name not in known]:
         values = format_count(sum(in_log[name] for name in unknown), "value")
         yield (
-            f"{values} can't be read, since status.schema lacks the schema id ({join_some(sorted(map(str, unknown)))}):"
-            " add the version to spec.schema.versions or to the subject, or correct the writer"
+            f"{values} can't be read, because status.schema doesn't list the schema id "
+            f"({join_some(sorted(map(str, unknown)))}): add the version to spec.schema.versions or to the subject, or "
+            "correct the producer"
         )
 
 

@@ -54,8 +54,8 @@ def refuse_class_removal(
         had = window.spec.former.retention
         if is_original(window) and is_open(window) and had is not None and had.class_ in gone:
             yield (
-                f"retention class {had.class_} can't be removed, because topic {window.spec.topic_name} needs it to be"
-                f" restored. Wait for the end of its deletion window ({window.key})"
+                f"retention class {had.class_} can't be removed, because restoring topic {window.spec.topic_name} "
+                f"would require it. Wait for the end of the topic's deletion window ({window.key})"
             )
 
 
@@ -67,7 +67,7 @@ def _check_room(
     first = min(((disk["fullAt"], disk["broker"]) for disk in disks if disk.get("fullAt")), default=None)
     if first is not None and datetime.fromisoformat(first[0]) < add_duration(now, window):
         yield (
-            f"{what} is {window}, but at its recent growth the disk of broker {first[1]} is full at {first[0]}, and a"
-            " deleted topic keeps its room for the whole window. Raise storage.size of the broker's pool, or set"
-            " a shorter window"
+            f"{what} is {window}, but at its recent rate of growth, the disk of broker {first[1]} will be full at "
+            f"{first[0]}, and a deleted topic uses its disk space for the whole deletion window. Raise storage.size "
+            "of the broker's pool, or set a shorter window"
         )

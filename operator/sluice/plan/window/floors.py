@@ -91,7 +91,10 @@ def explain_floors(topic: Topic, plan: TopicChanges) -> TopicChanges:
         return plan
     refusal = f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, cuts))}), because"
     if not (former := [(add_duration(floor.left_at, floor.at_least), floor) for floor in broken if floor.left_at]):
-        message = f"{refusal} in a class with atLeast only the cluster's owner can consent, with allowShorterKeep"
+        message = (
+            f"{refusal} its retention class has atLeast, so only the cluster's owner can confirm the change, with "
+            "allowShorterKeep"
+        )
         if plan.retention is not None and broken[0].earlier_consent == plan.retention.keep:
             message += f". In retention class {broken[0].class_}, {describe_spent_consent(plan.retention.keep)}"
         return dataclasses.replace(plan, problem=dataclasses.replace(plan.problem, message=message))

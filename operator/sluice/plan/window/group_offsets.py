@@ -100,6 +100,6 @@ def expired_offsets(snapshot: Snapshot, committed: Positions) -> Positions:
 def describe_refused_offsets(snapshot: Snapshot, why: str) -> str:
     """The message, with the remedy, for a group whose saved offsets Kafka refuses."""
     return (
-        f"offsets of group {snapshot.group} have expired, and Kafka refuses the saved ones ({why}). Stop the group, and"
-        f" rewind it to snapshot:{snapshot.name}"
+        f"the offsets of group {snapshot.group} have expired, and Kafka refuses the saved offsets ({why}). Stop the "
+        f"group's consumers, and rewind the group to snapshot:{snapshot.name}"
     )

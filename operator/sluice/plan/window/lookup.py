@@ -133,13 +133,15 @@ def restore_command(window: DeletedTopic) -> str:
 def describe_taken_topic(window: DeletedTopic, namespace: str) -> str:
     """The message for a Topic in ``namespace`` whose topic name is taken by a deletion window."""
     until = f" until {format_time(window.status.until)}" if window.status.until else ""
-    state = f"topic {window.spec.topic_name} is in its deletion window{until}, with the records of a deleted Topic"
+    state = (
+        f"topic {window.spec.topic_name} is in its deletion window{until}, and contains the records of a deleted Topic"
+    )
     wait = "wait for the end of the window, or set another name in spec.topicName"
     if namespace != window.spec.former.namespace:
-        return f"{state} of another namespace. Only that namespace can restore it: {wait}"
+        return f"{state} from another namespace. Only that namespace can restore it: {wait}"
     return (
-        f"{state}. To get them back, run {restore_command(window)}, or set the annotation {RESTORE_ANNOTATION}:"
-        f" {window.name}. For an empty topic, {wait}"
+        f"{state}. To restore the topic, run {restore_command(window)}, or set the annotation {RESTORE_ANNOTATION}: "
+        f"{window.name}. If you want an empty topic instead, {wait}"
     )
 
 
@@ -153,9 +155,10 @@ def explain_other_cluster(window: DeletedTopic, topic: Topic) -> str | None:
         return None
     until = f" until {format_time(window.status.until)}" if window.status.until else ""
     return (
-        f"topic {window.spec.topic_name} is in its deletion window{until}, which belongs to {theirs}. Only a Topic of"
-        " that cluster can restore it. To get the records back, delete this Topic, apply that cluster again if it is"
-        f" gone, and run {restore_command(window)}. For an empty topic, wait for the end of the window"
+        f"topic {window.spec.topic_name} is in its deletion window{until}, which belongs to {theirs}. Only a Topic of "
+        "that cluster can restore it. To get the records back, delete this Topic, apply that cluster again if it was "
+        f"deleted, and run {restore_command(window)}. If you want an empty topic instead, wait for the end of the "
+        "window"
     )
 
 

@@ -33,26 +33,26 @@ def describe_open_window(window: DeletedTopic, until: datetime, unstopped: str) 
     producers = (
         f"Producers can still write, because {unstopped}; each new record restarts the deletion window"
         if unstopped
-        else "Kafka refuses its producers"
+        else "Kafka rejects writes to the topic"
     )
     records = (
-        f"Unless the topic is held, Kafka goes on deleting old records, because its class has atMost: {spec.at_most}"
+        f"Unless the topic is held, Kafka continues to delete old records, because its class has atMost: {spec.at_most}"
         if spec.at_most
-        else "All records stay"
+        else "All records are kept"
     )
     return (
-        f"topic {spec.topic_name} stays until {format_time(until)}{why}, and Sluice deletes it then. {producers}. "
-        f"{records}. Offsets of {format_count(window.status.groups or 0, 'group')} are saved. To undo the deletion:"
-        f" {restore_command(window)}"
+        f"topic {spec.topic_name} is kept until {format_time(until)}{why}, and Sluice then deletes it. {producers}. "
+        f"{records}. The offsets of {format_count(window.status.groups or 0, 'group')} are saved. To undo the "
+        f"deletion: {restore_command(window)}"
     )
 
 
 def describe_waiting_replay(window: DeletedTopic, *, has_begun: bool) -> str:
     """The message for a replay that writes to the window's topic."""
     message = (
-        f"topic {window.spec.topic_name} is in its deletion window, so this replay can't write there. It"
-        f" {'continues' if has_begun else 'begins'} when the topic is restored ({restore_command(window)})."
-        " If the topic is meant to go, cancel the replay"
+        f"topic {window.spec.topic_name} is in its deletion window, so this replay can't write to it. The replay "
+        f"{'continues' if has_begun else 'starts'} when the topic is restored ({restore_command(window)}). If the "
+        "deletion is intended, cancel the replay"
     )
     if has_begun:
         message += (
@@ -83,8 +83,9 @@ def describe_held_window(window: DeletedTopic, hold: Key | None) -> str:
 def describe_retained_topic(window: DeletedTopic, until: datetime) -> str:
     """The message that explains the DeletedTopic of a topic that stays in Kafka."""
     return (
-        f"topic {window.spec.topic_name} stays in Kafka as it is. Its retention class guarantees that its records are"
-        f" kept until {format_time(until)}: that guarantee also applies to the next Topic that manages it"
+        f"topic {window.spec.topic_name} remains unchanged in Kafka. Its retention class guarantees that its records "
+        f"are kept until {format_time(until)}, and that guarantee also applies to the next Topic that manages the "
+        "topic"
     )
 
 
@@ -102,5 +103,5 @@ def describe_restored_topic(window: DeletedTopic, restored: Restoration) -> str:
         )
     if restored.missed:
         others = format_count(len(restored.missed), "other group")
-        sentences.append(f"Offsets of {others} are missing: status.restored.missed has them")
+        sentences.append(f"The offsets of {others} couldn't be restored: see status.restored.missed")
     return ". ".join(sentences)

@@ -55,7 +55,7 @@ def explain_unstopped_producers(name: str, rules: WindowAcls) -> str:
     lasting = [acl for acl in rules.acls if run_of_user(acl.principal.removeprefix("User:")) is None]
     if has_acls_on_resources([deny_write_acl(name)], lasting):
         return ""
-    return f"the topic has no ACLs, and the first one would lock out its consumers if {SETTING} is true there"
+    return f"the topic has no ACLs, and the first ACL would lock out its consumers if {SETTING} is true there"
 
 
 def remember_settings(
