@@ -108,7 +108,7 @@ def _list_facts(result: VerificationResult) -> Iterator[tuple[str, str]]:
     if result.unframed:
         yield "Version", f"none: {format_count(result.unframed, 'value')} without a schema id"
     for writer in result.writers:
-        who = "other producers" if writer.producer_id is None else f"producer {writer.producer_id}"
+        who = "other producers" if writer.producer_id is None else f"id {writer.producer_id}"
         who = "no producer id" if writer.kind is WriterKind.PLAIN else who
         keys = f", partitioner {' and '.join(writer.partitioners)}" if writer.partitioners else ""
         place = f"partition {writer.example.partition}, offset {writer.example.offset}"

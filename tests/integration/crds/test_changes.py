@@ -23,7 +23,7 @@ def stored(api: Api, request: pytest.FixtureRequest) -> Iterator[dict[str, Any]]
 
 
 TRANSITIONS: list[tuple[str, str, Any, str]] = [
-    ("Topic", "partitions", 5, "partitions can't be lowered"),
+    ("Topic", "partitions", 5, "partitions can't be lower than"),
     ("Topic", "partitions", 5, "create another topic, and copy the records"),
     ("Topic", "topicName", "another", "topicName can't be changed"),
     ("Topic", "clusterRef.name", "another", "clusterRef can't be changed"),

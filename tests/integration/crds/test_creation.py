@@ -85,7 +85,7 @@ REFUSED: list[tuple[str, str, Any, str]] = [
         "Topic",
         "config.unclean\\.leader\\.election\\.enable",
         "true",
-        "name the partition in spec.failover.uncleanElection",
+        "list the partition in spec.failover.uncleanElection",
     ),
     ("Topic", "config.unclean\\.leader\\.election\\.enable", "TRUE", "can only be false"),
     ("Topic", "partitions", 0, "should be greater than or equal to 1"),

@@ -14,9 +14,9 @@ def test_weeks_and_years_are_compared_by_their_lengths(api: Api) -> None:
 
     for longer, shorter in (("7y", "2554d23h"), ("1y2w3d4h", "382d3h"), ("2w1h", "14d"), ("1000y", "53w")):
         create(longer, shorter)
-        with pytest.raises(RefusedError, match="atLeast has to be below keep"):
+        with pytest.raises(RefusedError, match="atLeast must be less than keep"):
             create(shorter, longer)
-    with pytest.raises(RefusedError, match=r"183d for six months\. To keep records for ever, set 1000y"):
+    with pytest.raises(RefusedError, match=r"183d for six months\. To keep records forever, set 1000y"):
         create("6M", "1d")
 
 

@@ -30,12 +30,12 @@ def test_classes_are_let_in(api: Api, of: dict[str, Any]) -> None:
     [
         ({"keep": "7 days"}, "a duration must consist of numbers with units, such as 7d"),
         ({"keep": "7d", "atLeast": "a week"}, "a duration must consist of numbers with units, such as 7d"),
-        ({"keep": "0d"}, "keep has to be above zero"),
-        ({"keep": "7d", "atLeast": "8d"}, "atLeast has to be below keep"),
-        ({"keep": "7d", "atLeast": "168h"}, "atLeast has to be below keep"),
-        ({"keep": "7d", "atMost": "7d"}, "atMost has to be above keep"),
+        ({"keep": "0d"}, "keep must be greater than zero"),
+        ({"keep": "7d", "atLeast": "8d"}, "atLeast must be less than keep"),
+        ({"keep": "7d", "atLeast": "168h"}, "atLeast must be less than keep"),
+        ({"keep": "7d", "atMost": "7d"}, "atMost must be greater than keep"),
         ({"keep": "7d", "lateRecords": "Refuse"}, "lateRecords has no effect without atLeast"),
-        ({"keep": "7d", "name": "Standard"}, "name of a class may have lower-case letters"),
+        ({"keep": "7d", "name": "Standard"}, "name of a class can contain only lower-case letters"),
     ],
 )
 def test_a_class_that_promises_what_can_not_be_gets_one_sentence(api: Api, of: dict[str, Any], sentence: str) -> None:
@@ -70,8 +70,8 @@ def test_a_topic_names_its_class(api: Api) -> None:
     ("wrong", "sentence"),
     [
         ({"atMost": "2 weeks"}, "a duration must consist of numbers with units, such as 7d"),
-        ({"whileDiskBelow": "0.8"}, "whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%"),
-        ({"whileDiskBelow": "100%"}, "whileDiskBelow has to be a whole percentage"),
+        ({"whileDiskBelow": "0.8"}, "whileDiskBelow must be a whole percentage from 1% to 99%, such as 80%"),
+        ({"whileDiskBelow": "100%"}, "whileDiskBelow must be a whole percentage"),
         ({"groups": []}, "should have at least 1 items"),
     ],
 )

@@ -75,7 +75,7 @@ def test_partitions_can_be_left_out_and_set_to_what_the_topic_has(api: Api) -> N
     stored = api.update(stored, changed(SPEC, "partitions", None), dry_run=False)
     assert "partitions" not in stored["spec"]
     api.update(stored, {**SPEC, "partitions": 12})
-    with pytest.raises(RefusedError, match="can't be lowered below what the topic has"):
+    with pytest.raises(RefusedError, match="can't be lower than the topic's current number"):
         api.update(stored, {**SPEC, "partitions": 6})
     api.delete(stored)
 

@@ -244,7 +244,7 @@ async def test_a_topic_is_not_deleted_while_kafka_has_a_hold_that_kubernetes_has
     await here.kube.patch(API_VERSION, case.kind, case.namespace, case.name, {"metadata": {"finalizers": None}})
     await here.delete(case)
     await here.delete(key)
-    assert "no RetentionHold names it" in str((await here.reconcile(key))[key])
+    assert "no RetentionHold lists the topic" in str((await here.reconcile(key))[key])
     assert await records(kafka, topic) == RECORDS
     await release(here, await hold(here, topic))
     await here.settle(key)

@@ -139,13 +139,15 @@ async def test_old_records_stay_until_they_are_consumed_and_to_end_that_shows_it
     await here.apply("Topic", "orders", {"replicas": 1, "retention": {"class": "standard"}})
     refusal = (await here.reconcile(key))[key]
     assert isinstance(refusal, UserError)
-    assert "This deletes up to 3 records (about 3.9Ki). Still needed by group orders" in refusal.message
+    assert (
+        "This deletes up to 3 records (about 3.9Ki). Some of them are still needed by group orders" in refusal.message
+    )
     [row] = json.loads(await printed(here, kubeconfig, "changes", "-o", "json"))
     assert (row["topic"], row["records"], row["groups"]) == ("orders", 3, ["orders"])
 
     await kept(here, "orders", whileDiskBelow="99%")
     await commit(here, "orders", 5)
-    await reconcile_until_message(here, key, KEPT, "no record older than 7d is still to be consumed")
+    await reconcile_until_message(here, key, KEPT, "no record older than 7d is waiting to be consumed")
     assert await first(here, "orders") == 4
 
 
@@ -186,7 +188,7 @@ async def test_a_group_before_the_last_commit_marker_has_consumed_all_and_keeps_
     assert await first(here, "marked") == 2
     assert (
         await reconcile_until_message(here, key, KEPT, "")
-        == "no record older than 1s is still to be consumed by group marked"
+        == "no record older than 1s is waiting to be consumed by group marked"
     )
 
 

@@ -160,7 +160,7 @@ async def test_a_refused_increase_can_be_taken_back_but_no_partition(here: World
     await here.apply("Topic", "back", {"partitions": 2, "replicas": 1})
     await here.settle(key)
     assert await here.condition(key) == ("True", "Ready")
-    with pytest.raises(KubeError, match="partitions can't be lowered below what the topic has"):
+    with pytest.raises(KubeError, match="partitions can't be lower than the topic's current number"):
         await here.apply("Topic", "back", {"partitions": 1, "replicas": 1})
 
 

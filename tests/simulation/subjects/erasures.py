@@ -158,7 +158,7 @@ class Erasures(Subject):
             body
             for body in self.simulation.kubernetes.peek_all("Erasure")
             if (body.get("status") or {}).get("phase") in ("Searching", "Compacting")
-            and "ahead of the clock" not in self.simulation.get_condition(key_of(body))["message"]
+            and "timestamp in the future" not in self.simulation.get_condition(key_of(body))["message"]
         ]
 
     def _check_date(self, entry, request):

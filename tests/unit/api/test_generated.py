@@ -56,9 +56,9 @@ def test_the_charts_copy_is_kept_on_uninstall_and_otherwise_the_same() -> None:
 def test_a_page_tells_type_default_limits_and_rules() -> None:
     text = page(KINDS["Topic"])
     row = next(line for line in text.splitlines() if line.startswith("| `partitions`"))
-    assert row.startswith("| `partitions` | integer |  | Number of partitions. Can be raised, never lowered. ")
+    assert row.startswith("| `partitions` | integer |  | Number of partitions. It can be raised, but not lowered. ")
     assert row.endswith("(at least 1, at most 10000) |")
     assert "| `clusterRef.name` | string | **required** |" in text
     assert '| `deletionPolicy` | `Retain` or `Delete` | `"Retain"` |' in text
-    assert "- `spec`: partitions can't be lowered" in text
+    assert "- `spec`: partitions can't be lower than" in text
     assert "`conditions[].type`" in text

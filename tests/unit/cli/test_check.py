@@ -138,7 +138,7 @@ def test_a_moved_file_is_compared_however_it_was_saved(content, line):
     for path, file in (("new", "new/topics/moved.yml"), ("-", "-")):
         code, said = run(path, "--against", "old", "-n", "shop", given=content)
         assert code == 1
-        assert f"{file}:{line}: error: Topic shop/orders: spec.partitions: partitions can't be lowered" in said
+        assert f"{file}:{line}: error: Topic shop/orders: spec.partitions: partitions can't be lower than" in said
         assert "removed" not in said
 
 
@@ -197,7 +197,7 @@ def test_what_kubectl_reads_as_the_same_topic_is_no_change(content, words):
 def test_a_former_manifest_with_a_field_twice_counts_with_its_last_value():
     write("old/a.yaml", ORDERS.replace("6", "1") + "  partitions: 6\n")
     code, said = run("-", "--against", "old", given=FEWER)
-    assert (code, "partitions can't be lowered" in said, "appears twice" in said) == (1, True, False), said
+    assert (code, "partitions can't be lower than" in said, "appears twice" in said) == (1, True, False), said
 
 
 @pytest.mark.parametrize(("files", "words"), [(1, "warning: 0"), (2, "--server-side"), (8, "usually stores at most")])

@@ -48,13 +48,13 @@ def test_a_key_is_taken_as_people_give_it(keys: list[bytes], flags: list[str], s
 @pytest.mark.parametrize(
     ("file", "said"),
     [
-        ("ann@".encode("utf-8-sig"), "begins with a byte-order mark"),
+        ("ann@".encode("utf-8-sig"), "starts with a byte-order mark"),
         ("ann@\r\n".encode("utf-16"), "looks like UTF-16"),
         ("ann@".encode("utf-16-le"), "looks like UTF-16"),
         ("ann@".encode("utf-16-be"), "looks like UTF-16"),
         (b"ann@\r\nbob@", "has several lines"),
-        (b"ann@ ", "ends with a blank"),
-        ("\u00a0ann@".encode(), "ends with a blank"),
+        (b"ann@ ", "ends with whitespace"),
+        ("\u00a0ann@".encode(), "ends with whitespace"),
         ((266).to_bytes(8), ""),
         ("zoë@".encode(), ""),
     ],

@@ -90,7 +90,7 @@ async def test_an_object_of_the_same_name_for_another_topic_is_left_alone(world:
     await open_window(world)
     put_topic(world, topicName="orders-2")
     assert await restore() == 1
-    assert "exists, and is for another topic" in capsys.readouterr().err
+    assert "exists, and manages a different topic" in capsys.readouterr().err
 
 
 async def test_the_owner_of_the_cluster_restores_into_the_former_namespace(world: World) -> None:

@@ -242,15 +242,15 @@ def test_a_hold_succeeds_only_once_it_is_in_force(shop: Shop, conditions: list[B
     assert shop.specs("RetentionHold") == [
         {"clusterRef": MAIN, "topics": ["payments", "shop.orders"], "reason": "Case 4711"}
     ]
-    assert "set another --name" in run("hold create orders --reason 'case 4711'").stderr
+    assert "set a different --name" in run("hold create orders --reason 'case 4711'").stderr
 
 
 @pytest.mark.parametrize(
     ("flags", "code", "said"),
     [
-        ("--until 2020-01-01", 1, "is over"),
-        ("--until 31.12.2999", 1, "is neither a day"),
-        ("--until 2999-02-30", 1, "is neither a day"),
+        ("--until 2020-01-01", 1, "is in the past"),
+        ("--until 31.12.2999", 1, "isn't a date"),
+        ("--until 2999-02-30", 1, "isn't a date"),
         ("--name Case", 1, "such as case"),
         ("abroad", 1, "create a hold for each cluster"),
         ("--dry-run --until 2999-12-31", 0, "would keep all records of topic shop.orders until 2999-12-31"),

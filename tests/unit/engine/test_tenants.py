@@ -161,10 +161,10 @@ async def test_a_hold_in_force_stays_and_a_new_one_holds_nothing() -> None:
     old = holds.held(world)
     await world.settle(old)
     tenants(world, legal="legal.")
-    assert "holds nothing" in await refused(world, holds.held(world, "new", ("plain",)))
+    assert "protects no records" in await refused(world, holds.held(world, "new", ("plain",)))
     await world.settle(old)
     assert (holds.policy(world), holds.policy(world, "plain")) == ("", None)
-    assert "stays in force" in world.message(old)
+    assert "remains in force" in world.message(old)
     holds.release(world, old)
     await world.settle(old)
     assert holds.policy(world) == "compact,delete"

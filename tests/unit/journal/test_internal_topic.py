@@ -113,7 +113,8 @@ async def test_a_refusal_of_what_a_topic_needs_says_how_to_create_it_by_hand(kaf
     kafka.protected_settings = {"cleanup.policy"}
     topic._config = (("cleanup.policy", "compact"),)
     with pytest.raises(
-        KafkaRefusedError, match=r"somebody else create the topic \S+, with 1 partition and cleanup\.policy=compact"
+        KafkaRefusedError,
+        match=r"ask an administrator to create the topic \S+, with 1 partition and cleanup\.policy=compact",
     ):
         await topic.ensure()
     assert NAME not in kafka.topics

@@ -42,16 +42,16 @@ def make_user(host: str) -> dict[str, Any]:
     [
         ("retention.msec", 5, "did you mean retention.ms?"),
         ("CLEANUP_POLICY", "compact", "did you mean cleanup.policy?"),
-        ("colour", "red", "is no setting of topics in Apache Kafka 4: remove it"),
-        ("log.retention.hours", 48, 'a setting of brokers: in a topic, set retention.ms: "172800000"'),
+        ("colour", "red", "isn't a topic setting in Apache Kafka 4: remove it"),
+        ("log.retention.hours", 48, 'a broker setting: for a topic, set retention.ms: "172800000"'),
         ("retention.hours", 1, 'set retention.ms: "3600000"'),
         ("retention.days", 7, 'set retention.ms: "7d"'),
         ("replication.factor", 3, "set spec.replicas"),
         ("retention.ms", "6m", "set 183d for 6 months, or 6min for minutes"),
         ("retention.ms", "604,800,000", "as in 604800000"),
         ("retention.ms", "600.000", "as in 600000"),
-        ("retention.ms", "2.550 days", "two meanings: write 2550 or 2.55"),
-        ("retention.bytes", "1.125GiB", "two meanings: write 1125 or 1.1250"),
+        ("retention.ms", "2.550 days", "is ambiguous: write 2550 or 2.55"),
+        ("retention.bytes", "1.125GiB", "is ambiguous: write 1125 or 1.1250"),
         ("retention.ms", "a week", "a time such as"),
         ("retention.ms", -5, "set at least -1"),
         ("retention.bytes", "1GB", "set 1GiB (powers of 1024) or 1000000000"),
@@ -97,14 +97,14 @@ def test_settings_that_only_kafka_3_has_take_units_and_are_refused_only_by_a_kaf
     assert list(parse(body).spec.config.values()) == ["false", "2.8-IV1", "86400000"]
     assert find_spec_mistakes(body, None, EXTERNAL) == SpecMistakes()
     assert find_spec_mistakes(body, None, OWN).refusals == [
-        f"spec.config: Kafka {DEFAULT_KAFKA_VERSION} no longer has {name}: remove it" for name in config
+        f"spec.config: Kafka {DEFAULT_KAFKA_VERSION} no longer supports {name}: remove it" for name in config
     ]
 
 
 def test_the_name_of_another_products_setting_is_doubted_only_if_its_kafka_does_not_know_it() -> None:
     config = {"vendor.retention.ms": "1d"}
     assert describe_corrections(config, "Invalid value 1d for configuration vendor.retention.ms") == ""
-    assert "no setting of topics" in describe_corrections(config, "Unknown topic config name: vendor.retention.ms")
+    assert "isn't a topic setting" in describe_corrections(config, "Unknown topic config name: vendor.retention.ms")
 
 
 def test_a_setting_of_a_later_kafka_names_the_version() -> None:

@@ -28,7 +28,7 @@ def test_restored_ones_stop_and_leave_the_later_lags_to_the_topic(had_max_lag, f
         for name in names:
             ready = simulation.get_condition(Key("Erasure", "shop", name))
             assert ready["reason"] == "NotErased"
-            assert f"{MIN_LAG} of topic customers was raised after the erasure had begun" in ready["message"]
+            assert f"{MIN_LAG} of topic customers was raised after the erasure had started" in ready["message"]
         assert not [one for one in simulation.notices if one.reason == "KafkaRefused" and one.key.kind == "Erasure"]
         assert DIRTY_RATIO not in topic.config
         assert topic.number(MAX_LAG) > 5000

@@ -100,7 +100,7 @@ def test_a_topic_without_config_works_where_kafka_shows_no_settings_and_its_wind
         simulation.delete(plain)
         simulation.wait(5)
         (window,) = map(key_of, simulation.kubernetes.peek_all("DeletedTopic"))
-        assert "stays as it is, and Sluice won't delete it" in simulation.get_condition(window)["message"]
+        assert "is left unchanged, and Sluice won't delete it" in simulation.get_condition(window)["message"]
         simulation.delete(window)
         simulation.wait(5)
         assert simulation.get(window) is None

@@ -88,7 +88,7 @@ def test_a_window_asks_for_the_former_name_of_its_cluster_and_goes_on_with_it():
         rename(simulation)
         assert any("topic orders has the temporary settings" in one.text for one in simulation.find_notices(CLUSTER))
         said = simulation.get_condition(window)["message"]
-        assert "Apply that cluster again" in said
+        assert "Apply that MessagingCluster again" in said
         assert "set retention.ms=86400000" in said
         assert "remove its ACL Deny Write" in said
 

@@ -32,7 +32,7 @@ def test_a_running_replay_is_stopped_while_its_target_is_in_its_deletion_window(
         simulation.replays.copy(source=ORDERS, state="slow")
         simulation.topics.delete(name=CUSTOMERS, how="a long window", then=40)
         assert simulation.get_status(COPY)["phase"] == "Suspended"
-        assert "It continues when the topic is restored" in simulation.get_condition(COPY)["message"]
+        assert "The replay continues when the topic is restored" in simulation.get_condition(COPY)["message"]
         assert not simulation.workers.controller.containers
 
         simulation.topics.restore(name=CUSTOMERS, then=60)

@@ -130,7 +130,7 @@ class DeclaredDelivery(Subject):
             if one["type"] == "WritersFit":
                 is_true = all(payment.kind in _UNFIT[spec["delivery"]] for payment in named)
             else:
-                blamed = set(re.findall(r"(\w+) \(\w+'s default\) fits", one["message"]))
+                blamed = set(re.findall(r"match (\w+) \(\w+'s default\)", one["message"]))
                 is_true = blamed <= {payment.partitioner for payment in written} - {spec["partitioner"]}
             if not (is_true and named and len(named) == len(places)):
                 self._broken.append(("a condition blames only writers that don't fit", f"{one} names {named}"))

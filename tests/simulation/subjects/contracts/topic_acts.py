@@ -35,6 +35,6 @@ def create_target(simulation, name, spec):
 def run_verification(simulation, key):
     """The result of a pass that ``topic verify`` has begun, with its ``exit_code``; None if there is none in time."""
     ended = simulation.command("topic", "verify", key.name, "-n", key.namespace, "--timeout", "8", "-o", "json")
-    if not ended.stdout.startswith("{") or "asked for earlier" in ended.output:
+    if not ended.stdout.startswith("{") or "requested earlier" in ended.output:
         return None
     return json.loads(ended.stdout) | {"exit_code": ended.exit_code}

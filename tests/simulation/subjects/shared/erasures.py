@@ -139,7 +139,10 @@ class SharedErasures(Subject):
         simulation = self.simulation
         for erasure in self._list_unexplained():
             message = simulation.get_condition(erasure.key).get("message", "")
-            if erasure.topic in self._left_lowered and f"set its {_RATIO} and its compaction lags back" in message:
+            if (
+                erasure.topic in self._left_lowered
+                and f"set the topic's {_RATIO} and its compaction lags back" in message
+            ):
                 simulation.kafka.set_config(erasure.topic, dict.fromkeys(_LOWERED))
         if waiting := self._list_unexplained():
             # A fault or a jump of the clock may have spoiled a try. The next one comes when its age has doubled.

@@ -203,7 +203,7 @@ async def test_a_floor_refuses_it_while_kafka_has_the_records():
     await reconcile_topic(world)
     key = await erase(world)
     assert read_phase(world, key) == "Refused"
-    assert "keeps each record for at least 8d, and an archive has the topic too" in world.message(key)
+    assert "keeps each record for at least 8d, and an archive also contains the topic" in world.message(key)
 
 
 async def test_it_waits_for_an_unreachable_archive_and_lists_one_that_follows_another_kafka():

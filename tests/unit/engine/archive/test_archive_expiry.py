@@ -222,9 +222,9 @@ async def test_a_hold_may_name_a_topic_that_only_the_archive_has_and_says_what_i
     assert [(await admit(*topics)).refused for topics in (["orders"], ["ordres"])] == [False, True]
     mixed = await admit("orders", "clicks")
     assert mixed.refused
-    assert "a RetentionHold of their own" in mixed.message
+    assert "a separate RetentionHold" in mixed.message
     hold = put_hold(world, "orders")
-    assert "keeps only what Archives have" in (await world.try_reconcile(hold)).message
+    assert "protects only the archived records" in (await world.try_reconcile(hold)).message
     await pass_days(world, 3)
     assert await read_values(world, orders) == [b"old"]
 

@@ -35,7 +35,7 @@ async def read_settled_dates(world, key):
 async def test_a_window_withdraws_the_date_and_its_end_gives_a_new_one(world):
     key = put_erasure(world)
     assert await read_settled_dates(world, key) == [FIRST]
-    assert "deletion window would keep the key for 30d more" in world.message(key)
+    assert "deletion window would keep the key for another 30d" in world.message(key)
     world.woken.clear()
     window = world.put(
         "DeletedTopic",

@@ -107,7 +107,7 @@ async def test_records_that_sluice_has_cut_off_are_erased_only_when_their_files_
     lose_first_records(world)
     await world.reconcile(key)
     assert read_phase(world, key) == "Expiring"
-    assert "files may have them until 2026-11-25T02:06:00Z" in world.message(key)
+    assert "files may contain them until 2026-11-25T02:06:00Z" in world.message(key)
     world.now += timedelta(days=2)
     await world.reconcile(key)
     assert read_phase(world, key) == "Erased"
@@ -130,7 +130,7 @@ async def test_approvers_and_the_audit_are_told_that_other_keys_lose_their_histo
     key = put_erasure(world, allowEarlyCompaction=True)
     await run_round(world, key)
     assert read_phase(world, key) == "AwaitingApproval"
-    assert "All other keys lose their superseded records of the last 1 hour" in world.message(key)
+    assert "superseded records of all other keys from the last 1 hour" in world.message(key)
     world.put("Topic", TOPIC, {"config": read_config(world)})
     await run_to_end(world, key)
     assert list_certificates(world)[0]["allowEarlyCompaction"] is True

@@ -87,7 +87,7 @@ async def test_values_go_from_every_partition_and_replica_and_the_tombstones_are
     await run_to_end(world, key)
     assert world.condition(key) == ("True", "ValuesErased")
     assert "3 records in partitions 0, 2" in world.message(key)
-    assert "The key itself stays in tombstones for at least 1 day" in world.message(key)
+    assert "The key itself remains in tombstones for at least 1 day" in world.message(key)
     assert (count_values(world), count_values(world, b"bob@example.com"), find_tombstones(world)) == (
         0,
         6,
@@ -203,7 +203,7 @@ async def test_a_class_with_a_floor_gets_the_date_and_no_way_round_it() -> None:
         [],
         False,
     )
-    assert "Its retention removes these records by 2028-" in world.message(key)
+    assert "The topic's retention removes these records by 2028-" in world.message(key)
     assert "retention class payments, which keeps each record for at least 365d" in world.message(key)
     world.put("Topic", TOPIC, {})
     await reconcile_topic(world)
@@ -303,7 +303,7 @@ async def test_a_segment_that_begins_in_the_future_is_closed_by_a_later_try() ->
     key = put_erasure(world)
     await run_to_end(world, key)
     assert "brokers 0, 1 have records with the key that aren't compacted yet" in world.message(key)
-    assert "offset 0 of partition 0 is dated 2026-11-24T00:03:00Z, ahead of the clock" in world.message(key)
+    assert "offset 0 of partition 0 has a timestamp in the future (2026-11-24T00:03:00Z)" in world.message(key)
     world.now += timedelta(minutes=6)
     await run_to_end(world, key)
     assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
@@ -315,7 +315,7 @@ async def test_an_open_transaction_is_waited_for_since_it_may_have_the_key(world
     key = put_erasure(world)
     error = await world.try_reconcile(key)
     assert isinstance(error, WaitingError)
-    assert "customers-1 from offset 1 on: a transaction is open" in error.message
+    assert "customers-1 from offset 1 on, because a transaction is open" in error.message
     world.kafka.commit(transaction)
     await run_to_end(world, key)
     assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
@@ -349,7 +349,7 @@ async def test_a_change_of_the_topic_waits_for_the_erasure_and_is_not_lost(world
     world.put("Topic", TOPIC, {"config": {"cleanup.policy": "compact", MAX_LAG: "99999999"}})
     error = await reconcile_topic(world)
     assert isinstance(error, WaitingError)
-    assert "because Erasure ns/request has Kafka compact" in error.message
+    assert "because Erasure ns/request is compacting" in error.message
     assert read_config(world) == lowered
     await run_to_end(world, key)
     assert read_config(world) == {"cleanup.policy": "compact", MAX_LAG: "99999999"}
@@ -455,7 +455,7 @@ async def test_a_long_search_goes_on_from_look_to_look(world: World, monkeypatch
     key = put_erasure(world)
     await run_to_end(world, key, rounds=3)
     assert (read_phase(world, key), world.customers.fetches) == ("Searching", 3)
-    assert ": 9 % is read" in world.message(key)
+    assert "has read 9 %" in world.message(key)
     await run_to_end(world, key, rounds=250)
     assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)
 

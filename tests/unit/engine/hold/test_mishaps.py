@@ -75,7 +75,7 @@ async def test_a_hold_that_is_deleted_with_its_crd_holds_until_it_is_released(wo
     world.delete(key)
     await world.settle(key)
     assert (policy(world), world.acls) == ("", RULES)
-    assert "stays until the hold is released" in world.message(key)
+    assert "remains until the hold is released" in world.message(key)
     release(world, key)
     await world.settle(key)
     assert (policy(world), world.acls) == ("compact,delete", set())
@@ -136,7 +136,7 @@ async def test_a_hold_is_ready_only_when_every_broker_has_the_empty_policy(world
 
     edit_replies(world.kafka, "DescribeConfigs", lag_behind)
     key = held(world)
-    assert "some brokers don't know" in str(await _error(world, key))
+    assert "some brokers haven't received" in str(await _error(world, key))
     del world.kafka.answer
     await world.settle(key)
     assert world.condition(key) == ("True", "Enforced")
@@ -209,8 +209,8 @@ async def test_a_hold_says_which_of_its_topics_kafka_protects_and_which_are_only
     await world.settle(key, held(world, "other", ("others",)))
     assert world.acls >= cluster_deny_acls() | topic_deny_acls("orders")
     assert world.condition(key) == ("True", "Watched")
-    assert "Kafka enforces that for topic orders:" in world.message(key)
-    assert "Sluice only watches topic plain, because" in world.message(key)
+    assert "Kafka enforces the hold for topic orders:" in world.message(key)
+    assert "Sluice only watches topic plain and can't enforce the hold, because" in world.message(key)
     assert "others" not in world.message(key)
 
 
@@ -250,7 +250,7 @@ async def test_a_hold_on_a_topic_that_does_not_exist_is_refused_when_applied(
 async def test_a_hold_that_has_to_wait_for_its_topic_or_for_kafka_is_let_in_with_a_warning(world: World) -> None:
     world.put("Topic", "new", {})
     found = await verdict(world, "new")
-    assert (found.refused, "begins when all of its topics exist" in found.message) == (False, True)
+    assert (found.refused, "takes effect when all of its topics exist" in found.message) == (False, True)
     world.kafka.unreachable = True
     found = await verdict(world, "orders")
     assert (found.refused, "wait until the hold is Ready" in found.message) == (False, True)

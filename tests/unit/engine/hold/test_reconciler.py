@@ -328,8 +328,8 @@ async def test_without_an_authorizer_a_hold_is_watched(world: World) -> None:
     [
         (("orders", "oders"), {}, "topic oders doesn't exist in MessagingCluster kafka/demo"),
         (("orders",), {"until": "2026-11-23"}, "spec.until 2026-11-23 is in the past"),
-        (("__consumer_offsets",), {}, "compact or expire topics"),
-        (("tiered",), {}, "topic tiered has tiered storage"),
+        (("__consumer_offsets",), {}, "compact or expire them"),
+        (("tiered",), {}, "topic tiered uses tiered storage"),
     ],
 )
 async def test_a_hold_that_can_not_be_changes_nothing(
@@ -341,7 +341,7 @@ async def test_a_hold_that_can_not_be_changes_nothing(
     error = await world.try_reconcile(key)
     assert isinstance(error, (UserError, WaitingError))
     assert sentence in error.message
-    assert "holds nothing" in error.message
+    assert "protects no records" in error.message
     assert (policy(world), world.acls) == ("compact,delete", set())
     assert "topics" not in world.status(key)
 

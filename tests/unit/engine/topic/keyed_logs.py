@@ -65,7 +65,7 @@ async def finish_pass(world):
 
 
 async def wait_for_passes():
-    if tasks := [task for task in asyncio.all_tasks() if task.get_name().startswith("full pass")]:
+    if tasks := [task for task in asyncio.all_tasks() if task.get_name().startswith("full scan")]:
         await asyncio.wait(tasks)
 
 

@@ -36,7 +36,7 @@ async def test_a_deletion_is_recorded_by_the_next_operator_if_the_first_one_died
     world.kafka.delete_topic("orders")
     await delete_as(world, key, "ann")
     assert [entry["message"] for entry in world.read_audit()] == [
-        "ann deleted the Topic, and topic orders was gone already"
+        "ann deleted the Topic, and topic orders was already deleted"
     ]
 
 

@@ -27,7 +27,7 @@ async def test_a_brokers_key_is_named_with_the_topics_own_and_the_rest_is_applie
     key = world.put("Topic", "mixed", {**SPEC, "config": config})
     refused = await world.try_reconcile(key)
     assert isinstance(refused, KafkaRefusedError)
-    assert 'log.retention.hours is a setting of brokers: in a topic, set retention.ms: "172800000".' in refused.message
+    assert 'log.retention.hours is a broker setting: for a topic, set retention.ms: "172800000".' in refused.message
     assert refused.message.endswith("The rest of spec.config is applied.")
     assert world.kafka.topics["mixed"].config == {"max.message.bytes": "2097152", "segment.ms": "5"}
     assert world.condition(key) == ("False", "KafkaRefused")
@@ -43,7 +43,7 @@ async def test_a_refused_key_does_not_hide_that_a_shorter_retention_waits(world:
     refused = await world.try_reconcile(key)
     assert world.kafka.topics["bills"].config == {"segment.ms": "5"}
     assert refused.message == world.message(key)
-    assert "remove it. Besides, the shorter retention of topic bills waits for consent" in refused.message
+    assert "remove it. In addition, the shorter retention of topic bills needs confirmation" in refused.message
 
 
 async def test_a_topic_without_replicas_on_few_brokers_is_told_of_the_default(world: World) -> None:
@@ -51,15 +51,15 @@ async def test_a_topic_without_replicas_on_few_brokers_is_told_of_the_default(wo
         world.kafka.stop_broker(broker)
     key = world.put("Topic", "plain", {})
     await world.reconcile(key)
-    assert "needs 3 replicas unless spec.replicas is set, but only 1 broker serves: set" in world.message(key)
+    assert "needs 3 replicas unless spec.replicas is set, but only 1 broker is available: set" in world.message(key)
 
 
 async def test_a_topic_is_not_created_without_a_key_that_may_keep_its_records(world: World) -> None:
     key = world.put("Topic", "mixed", {**SPEC, "config": {"log.cleanup.policy": "compact"}})
     refused = await world.try_reconcile(key)
     assert isinstance(refused, KafkaRefusedError)
-    assert 'in a topic, set cleanup.policy: "compact".' in refused.message
-    assert refused.message.endswith("The topic isn't created until then.")
+    assert 'for a topic, set cleanup.policy: "compact".' in refused.message
+    assert refused.message.endswith("The topic isn't created until Kafka accepts all its settings.")
     assert world.kafka.topics == {}
 
 

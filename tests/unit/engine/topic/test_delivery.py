@@ -27,8 +27,8 @@ async def test_a_topic_without_the_fields_is_neither_read_nor_watched():
     ("spec", "in_kafka", "cause"),
     [
         ({"replicas": 1, "config": {}}, {}, "has 1 replica"),
-        ({"config": {}}, {"min.insync.replicas": "1"}, "has min.insync.replicas 1"),
-        ({}, {"unclean.leader.election.enable": "true"}, "has unclean.leader.election.enable true"),
+        ({"config": {}}, {"min.insync.replicas": "1"}, "min.insync.replicas is 1"),
+        ({}, {"unclean.leader.election.enable": "true"}, "unclean.leader.election.enable is true"),
     ],
 )
 async def test_replication_is_judged_by_the_settings_in_kafka(spec, in_kafka, cause):
@@ -49,7 +49,7 @@ async def test_an_empty_log_and_one_that_may_not_be_read_are_unknown():
     await sample_again(world)
     assert world.condition(KEY, "WritersFit") == world.condition(KEY, "KeysFit") == ("True", "Kept")
     assert "60 committed records near the ends of 6 of 6 partitions" in world.message(KEY, "WritersFit")
-    assert "A log doesn't show" in world.message(KEY, "WritersFit")
+    assert "Sluice can't check" in world.message(KEY, "WritersFit")
     assert world.read_metric("sluice_topic_sampled_records", namespace="ns", name="orders", writer="Idempotent") == 60
     world.deny("Read", "Topic", "orders")
     await sample_again(world)
@@ -91,7 +91,7 @@ async def test_aborted_and_open_transactions_and_erasures_tombstones_accuse_nobo
     write_keys(world, "CRC32", transaction=world.kafka.begin("open"))
     await sample_again(world)
     assert world.condition(KEY, "WritersFit") == world.condition(KEY, "KeysFit") == ("True", "Kept")
-    assert "each of 60 records" in world.message(KEY, "WritersFit")
+    assert "checked (60 records)" in world.message(KEY, "WritersFit")
 
 
 @pytest.mark.parametrize(("declared", "other"), [("Murmur2", "CRC32"), ("CRC32", "FNV1a"), ("FNV1a", "Murmur2")])
@@ -102,7 +102,7 @@ async def test_the_writer_and_its_partitioner_are_named_and_no_key_is(declared, 
     await sample_again(world)
     assert world.condition(KEY, "KeysFit") == ("False", "WrongPartitioner")
     message = world.message(KEY, "KeysFit")
-    assert f": {other} (" in message
+    assert f"match {other} (" in message
     assert "fits producer 8 (partition" in message
     assert "producer 7" not in message
     assert "customer" not in str(world.status(KEY))
@@ -115,7 +115,7 @@ async def test_two_clients_without_producer_ids_are_told_apart():
     for partitioner in ("Murmur2", "CRC32", "FNV1a"):
         write_keys(world, partitioner, producer=-1)
     await sample_again(world)
-    assert all(f"{name}'s default) fits" in world.message(KEY, "KeysFit") for name in ("librdkafka", "Sarama"))
+    assert all(f"({name}'s default)" in world.message(KEY, "KeysFit") for name in ("librdkafka", "Sarama"))
 
 
 async def test_producers_of_one_record_each_are_judged_together():

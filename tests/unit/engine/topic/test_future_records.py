@@ -64,7 +64,10 @@ async def test_a_deleted_record_is_named_as_long_as_its_segment_keeps_later_ones
     expire_records(world, start)
     await reconcile_later(world)
     [message] = [one["message"] for one in world.status(KEY)["conditions"] if one["type"] == TYPE]
-    assert f"(offset 1 of {PLACE}). A deleted record counts until its segment is gone" in message
+    assert (
+        f"(offset 1 of {PLACE}) blocks the deletion of all later records. Deleting only that record isn't enough"
+        in message
+    )
     partition.roll()
     expire_records(world, 3)
     await reconcile_later(world)

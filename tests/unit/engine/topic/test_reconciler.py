@@ -199,7 +199,7 @@ async def test_a_consent_to_every_increase_is_told(world: World) -> None:
     key = topic(world, "orders", allowPartitionIncrease=True)
     await world.settle(key)
     assert world.condition(key) == ("True", "Ready")
-    assert "spec.allowPartitionIncrease allows every later increase of partitions" in world.message(key)
+    assert "spec.allowPartitionIncrease allows every future increase of partitions" in world.message(key)
 
 
 async def test_a_topic_without_a_number_of_partitions_keeps_those_it_has(world: World) -> None:
@@ -237,7 +237,7 @@ async def test_a_topic_that_was_made_anew_is_told_of(world: World, somebody: boo
     assert reason == "TopicRecreated"
     assert former in message
     assert world.kafka.topics["orders"].id in message
-    assert message.endswith("Its former records are gone")
+    assert message.endswith("Its previous records are gone")
     await world.settle(key)
     assert len(world.events) == 1
 

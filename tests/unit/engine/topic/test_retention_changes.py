@@ -57,7 +57,9 @@ async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who
     put_replay(world, "past", 3)
     put_replay(world, "cancelled", 0, "Cancelled")
     set_classes(world, LOWERED)
-    effect = "This deletes up to 3 records (about 3Ki). Still needed by group billing and by replay ns/slow"
+    effect = (
+        "This deletes up to 3 records (about 3Ki). Some of them are still needed by group billing and by replay ns/slow"
+    )
     assert effect in await expect_refusal(world)
     assert effect in of_cluster(world, LOWERED)
     [row] = change_rows(CLUSTER, [], [world.get(KEY)])
@@ -72,7 +74,7 @@ async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who
     ("config", "effect"),
     [
         ({"retention.ms": str(int(4.5 * DAY))}, "up to 2 records (about 2Ki)"),
-        ({"retention.ms": str(int(6.5 * DAY))}, "(7d → 6d12h). No record is beyond the new limit yet. To keep"),
+        ({"retention.ms": str(int(6.5 * DAY))}, "(7d → 6d12h). No record exceeds the new limit yet. To keep"),
         ({"retention.bytes": "3072"}, "up to 1 record (about 1Ki)"),
         ({"cleanup.policy": "compact"}, "up to 4 records"),
     ],
@@ -90,7 +92,7 @@ async def test_an_effect_that_can_not_be_counted_is_not_taken_for_none(world: Wo
     commit(world, billing=0)
     world.deny("All", "Group", "billing")
     set_classes(world, LOWERED)
-    assert "Sluice can't count what this deletes" in await expect_refusal(world)
+    assert "Sluice can't count the records that this change deletes" in await expect_refusal(world)
     assert "hasn't counted" in of_cluster(world, LOWERED)
     assert change_rows(CLUSTER, [], [world.get(KEY)])[0].records is None
 
@@ -102,7 +104,9 @@ async def test_a_class_that_is_lowered_raised_and_lowered_again_asks_again(world
     world.restart()
     set_classes(world, LOWERED | CONSENT)
     assert "allowShorterKeep: 3d was set before this change" in await expect_refusal(world)
-    assert "remove it, apply the cluster, and set it again" in of_cluster(world, LOWERED | CONSENT)
+    assert "remove the field, apply the MessagingCluster, and set the field again" in of_cluster(
+        world, LOWERED | CONSENT
+    )
     set_classes(world, LOWERED)
     await expect_refusal(world)
     set_classes(world, LOWERED | CONSENT)
@@ -117,7 +121,7 @@ async def test_a_topics_own_consent_counts_once_in_a_class_too(world: World) -> 
         set_classes(world, of)
         await reconcile_later(world)
     set_classes(world, LOWERED)
-    assert "The consent to retention.ms was set before this change" in await expect_refusal(world)
+    assert "The confirmation of retention.ms was set before this change" in await expect_refusal(world)
 
 
 async def test_a_paused_topic_is_named_as_not_counted(world: World) -> None:
@@ -135,7 +139,10 @@ async def test_a_topic_from_a_backup_is_told_why_it_needs_consent_and_is_watched
     world.store({**world.get(KEY), "status": {}})
     world.restart()
     world.now += timedelta(days=10)
-    assert "If the Topic is from a backup and nothing has changed, give that consent" in await expect_refusal(world)
+    assert (
+        "If the Topic was restored from a backup and nothing has changed, add that confirmation"
+        in await expect_refusal(world)
+    )
     assert world.condition(KEY, "KeptUntilConsumed") == ("True", "UnconsumedAtRisk")
 
 

@@ -77,7 +77,7 @@ async def test_kafka_keeps_up_to_the_cap_and_sluice_deletes_what_is_old_and_cons
     commit(world, billing=6)
     assert (await world.try_reconcile(KEY)) == Outcome(requeue_after=60)
     assert find_start(world) == 4
-    assert world.message(KEY, TYPE) == "no record older than 7d is still to be consumed by group billing"
+    assert world.message(KEY, TYPE) == "no record older than 7d is waiting to be consumed by group billing"
     assert world.events == []
 
 
@@ -152,7 +152,7 @@ async def test_a_disk_that_leaves_no_room_to_wait_is_told_before_any_record_is_d
     fill_disk(world, 85)
     await reconcile_later(world)
     assert world.condition(KEY, TYPE) == ("True", "UnconsumedAtRisk")
-    assert "from 80% on Sluice deletes unconsumed records older than 7d" in world.find_events("UnconsumedAtRisk")[0]
+    assert "At 80%, Sluice deletes unconsumed records older than 7d" in world.find_events("UnconsumedAtRisk")[0]
 
 
 async def test_a_replay_keeps_what_it_has_yet_to_copy_and_replays_into_the_topic_know_keep(world: World) -> None:
@@ -201,7 +201,7 @@ async def test_a_hold_stops_the_deletion_from_the_moment_its_object_exists(world
     hold = world.put("RetentionHold", "case", {"topics": ["orders"], "reason": "case 4711"})
     await reconcile_later(world)
     assert find_start(world) == 0
-    assert "while a RetentionHold names the topic" in world.message(KEY, TYPE)
+    assert "while a RetentionHold lists the topic" in world.message(KEY, TYPE)
     world.delete(hold)
     await reconcile_later(world)
     assert find_start(world) == 4
@@ -267,7 +267,7 @@ async def test_to_wait_less_shows_its_effect_and_needs_consent(
     message = await expect_refusal(world)
     [(key, value)] = consent.items()
     assert f'set {key}: "{value}" in spec.allowShorterRetention' in message
-    assert "This deletes up to 4 records (about 4Ki). Still needed by group billing" in message
+    assert "This deletes up to 4 records (about 4Ki). Some of them are still needed by group billing" in message
     put_topic(world, until=until, allowShorterRetention=consent)
     await reconcile_later(world)
     assert read_retention_days(world) == days

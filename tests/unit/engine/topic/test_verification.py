@@ -187,17 +187,17 @@ async def test_a_topic_with_values_that_its_schema_does_not_know_is_not_called_s
     world.kafka.produce("orders", 0, NewRecord(None, frame(999)), NewRecord(None, frame(999)), NewRecord(None, b"bare"))
     assert await run_command(world, monkeypatch) == 3
     printed = capsys.readouterr().out
-    assert "2 values can't be read, since status.schema lacks the schema id (999)" in printed
+    assert "2 values can't be read, because status.schema doesn't list the schema id (999)" in printed
     assert "1 value without a schema id can't be read" in printed
 
 
 async def test_the_command_tells_sound_from_broken_and_from_unproven(monkeypatch, capsys):
     world = await make_topic_world(delivery="AtLeastOnce", partitioner="Murmur2")
     assert await run_command(world, monkeypatch) == 3
-    assert "no records to judge" in capsys.readouterr().out
+    assert "no records to check" in capsys.readouterr().out
     write_keys(world)
     assert await run_command(world, monkeypatch) == 0
-    assert "producer 7: 60 records, idempotent, partitioner Murmur2" in capsys.readouterr().out
+    assert "id 7: 60 records, idempotent, partitioner Murmur2" in capsys.readouterr().out
     hanging = world.kafka.begin("hanging")
     world.kafka.produce("orders", 2, b"undecided", transaction=hanging)
     assert await run_command(world, monkeypatch) == 3

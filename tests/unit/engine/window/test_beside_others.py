@@ -99,7 +99,7 @@ async def test_without_an_authorizer_records_and_offsets_are_kept_all_the_same()
     world = make_window_world(EXTERNAL)
     world.kafka.authorizer = False
     window = await open_window(world)
-    assert "because this Kafka has no authorizer" in world.message(window)
+    assert "because this Kafka cluster has no authorizer" in world.message(window)
     assert "All records stay. Offsets of 1 group are saved" in world.message(window)
 
 

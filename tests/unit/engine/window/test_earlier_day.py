@@ -33,7 +33,7 @@ from tests.unit.engine.window.windows import (
 from tests.unit.engine.world import CLUSTER, World
 
 COMPACT = {"cleanup.policy": "compact"}
-UNKNOWN = "Kafka has the ACL of a hold on it (Deny Delete for User:*), and no RetentionHold names it"
+UNKNOWN = "has a hold's ACL in Kafka (Deny Delete for User:*), although no RetentionHold lists the topic"
 
 
 def back_up(world: World) -> Callable[[], None]:
@@ -94,7 +94,7 @@ async def test_a_topic_whose_hold_was_lost_asks_for_a_new_consent_to_be_compacte
     await follow_the_advice(world)
     assert (read_config(world), world.condition(key)) == ({"cleanup.policy": ""}, ("False", "ShorterRetentionRefused"))
     assert 'cleanup.policy "" → compact' in world.message(key)
-    assert "remove the consent, apply the Topic, and set the consent again" in world.message(key)
+    assert "remove the confirmation, apply the Topic, and set the confirmation again" in world.message(key)
     for consent in ({}, COMPACT):
         put_topic(world, None, config=COMPACT, allowShorterRetention=consent)
         await settle_all(world)
@@ -143,7 +143,7 @@ async def test_a_spec_from_before_a_longer_retention_does_not_shorten_it_by_its_
     restore()
     await settle_all(world)
     assert (read_retention_days(world), world.condition(key)) == (90, ("False", "ShorterRetentionRefused"))
-    assert "remove the consent, apply the Topic, and set the consent again" in world.message(key)
+    assert "remove the confirmation, apply the Topic, and set the confirmation again" in world.message(key)
     for consent in ({}, WEEK):
         put_topic(world, None, config=WEEK, allowShorterRetention=consent)
         await settle_all(world)

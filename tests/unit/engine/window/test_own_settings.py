@@ -77,7 +77,7 @@ async def test_a_shorter_default_names_the_topic_and_stays_as_it_is_today(world:
     await override(world, await put_used_topic(world, None, deletionWindow="30d"), how)
     assert await default_of(world, 90) == []
     (problem,) = await default_of(world, 30)
-    assert "Topics that use the default and have records: orders" in problem
+    assert "Topics that use the default and contain records: orders" in problem
     assert world.kafka.default_config["log.retention.ms"] == str(90 * DAY)
 
 

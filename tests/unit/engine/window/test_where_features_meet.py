@@ -170,7 +170,7 @@ async def test_consumed_records_stay_after_a_restore_until_other_groups_could_ca
     restore_topic(world, list_windows(world)[0])
     await settle_all(world)
     assert world.kafka.find_partition(*ORDERS).start == 0
-    assert "while consumers can catch up" in world.message(key, "KeptUntilConsumed")
+    assert "so that consumers can catch up" in world.message(key, "KeptUntilConsumed")
     await settle_all(world, days=8)
     assert world.kafka.find_partition(*ORDERS).start == 100
 
@@ -186,7 +186,7 @@ async def test_a_floor_keeps_the_records_in_tiered_storage(world: World, of: str
     key = put_topic(world, of, config=config if of else config | {"retention.ms": "-1"})
     await settle_all(world)
     assert read_config(world)["remote.storage.enable"] == "true"
-    assert "before atLeast: 365d of retention class payments is over" in str(world.results[key])
+    assert "before atLeast: 365d of retention class payments has passed" in str(world.results[key])
 
 
 async def test_a_topic_that_leaves_its_ceiling_is_told_so(world: World) -> None:
@@ -194,7 +194,7 @@ async def test_a_topic_that_leaves_its_ceiling_is_told_so(world: World) -> None:
     put_topic(world, None, config={"retention.ms": "-1"})
     await settle_all(world)
     (told,) = world.find_events("CeilingRaised")
-    assert "had atMost: 30d of retention class personal, and has no atMost now" in told
+    assert "had the maximum retention atMost: 30d of retention class personal, and has no atMost now" in told
 
 
 async def test_the_report_has_the_class_of_the_topic_that_owns_the_name(world: World) -> None:

@@ -51,7 +51,7 @@ async def test_a_deleted_topic_stays_without_producers_for_its_window_and_is_del
     assert world.acls == {STOP}
     assert read_config(world) == {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
     assert world.condition(window) == ("True", "Enforced")
-    assert "stays until 2026-12-24T00:00:00Z" in world.message(window)
+    assert "is kept until 2026-12-24T00:00:00Z" in world.message(window)
     await settle_all(world, days=29.5)
     (copy,) = list_windows(world, "ns")
     assert (world.status(copy)["remaining"], world.message(copy)) == ("12h", world.message(window))
@@ -122,7 +122,7 @@ async def test_a_ceiling_holds_in_the_window_and_after_a_restore(world: World) -
     await settle_all(world)
     (window,) = list_windows(world)
     assert (read_config(world), world.acls) == (before, {STOP})
-    assert "goes on deleting old records, because its class has atMost: 30d" in world.message(window)
+    assert "continues to delete old records, because its class has atMost: 30d" in world.message(window)
     await settle_all(world, days=5)
     restore_topic(world, window)
     await settle_all(world)
@@ -238,7 +238,7 @@ async def test_a_class_stays_while_a_topic_in_its_window_needs_it(world: World) 
     view = ClusterView(windows=[world.context.index.resource(window)])
     for classes, found in ((CLASSES[:1], 0), (CLASSES[1:], 1)):
         new = {**old, "spec": {**old["spec"], "retention": {"classes": list(classes)}}}
-        said = [one for one in list_refusals(new, old, view) if "topic orders needs it to be restored" in one]
+        said = [one for one in list_refusals(new, old, view) if "restoring topic orders would require it" in one]
         assert len(said) == found
 
 
@@ -285,7 +285,7 @@ async def test_offsets_of_a_group_with_members_are_named_as_missing(world: World
     await settle_all(world)
     (missed,) = world.status(window)["restored"]["missed"]
     ((key, value),) = world.read_ledger().items()
-    assert f"rewind it to snapshot:{key.removeprefix('snapshot:ns/')}" in missed
+    assert f"rewind the group to snapshot:{key.removeprefix('snapshot:ns/')}" in missed
     assert json.loads(value) == {
         "group": "billing",
         "takenAt": "2026-11-24T00:00:00Z",

@@ -31,7 +31,7 @@ def test_a_topic() -> None:
     assert [note.partition(" for a new topic")[0].partition(" in Apache")[0] for note in found.notes] == [
         "KafkaTopic shop: spec.replicas isn't set, so Sluice uses 3",
         "KafkaTopic shop: in a cluster that Sluice runs, the Topic will be rejected until you correct spec.config:"
-        " x is no setting of topics",
+        " x isn't a topic setting",
     ]
 
 

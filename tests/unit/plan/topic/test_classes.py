@@ -108,7 +108,7 @@ def test_a_ceiling_that_brokers_can_not_hold_comes_with_one_that_they_can() -> N
 @pytest.mark.parametrize(
     ("wrong", "sentence"),
     [
-        (topic("paymnts"), "has no retention class paymnts (its classes: standard, payments, personal)"),
+        (topic("paymnts"), "has no retention class paymnts (available classes: standard, payments, personal)"),
         (topic(config={"retention.ms": "1"}), "retention.ms, because it is set to the class's `keep`, 7d"),
         (
             topic("payments", config={"retention.bytes": "1"}),
@@ -138,7 +138,7 @@ def consumed(of: str, cap: str, **spec: Any) -> dict[str, Any]:
         (consumed("standard", "0s"), "untilConsumedBy.atMost: 0s adds no time to the 7d for which retention class"),
         (
             consumed("personal", "11d"),
-            "gone after 30d (`atMost`), and the class itself keeps them for 20d (`keep`). Set 9d16h or less",
+            "within 30d (`atMost`), and already keeps them for 20d (`keep`). Set 9d16h or less",
         ),
         (consumed("personal", "10d"), "Set 9d16h or less"),
         (consumed("standard", "14d", config={"retention.bytes": "1"}), "could delete unconsumed records"),
@@ -164,7 +164,7 @@ def test_every_cap_that_is_let_in_holds_the_ceiling_and_the_floor(cap: int) -> N
     ("change", "having", "sentence"),
     [
         ({"atLeast": "5d"}, topic(config={"retention.bytes": "1"}), "a limit by size could delete records before"),
-        ({"keep": "20d", "atMost": "30d"}, consumed("standard", "14d"), "the class itself keeps them for 20d"),
+        ({"keep": "20d", "atMost": "30d"}, consumed("standard", "14d"), "already keeps them for 20d"),
         ({"atMost": "10d"}, consumed("standard", "14d"), "have to be gone after 10d (`atMost`)"),
     ],
 )
@@ -173,7 +173,7 @@ def test_a_class_gets_no_promise_that_one_of_its_topics_would_break(
 ) -> None:
     before, after = cluster_body(CLASSES[0]), cluster_body(CLASSES[0] | change)
     [told] = list_refusals(after, before, ClusterView(topics=[having]))
-    assert "before Topic shop/orders is changed" in told
+    assert "conflicts with Topic shop/orders, which you must change first" in told
     assert sentence in told
     assert list_refusals(after, before, ClusterView(topics=[topic()])) == []
 
@@ -185,7 +185,7 @@ def test_a_limit_by_size_is_fine_in_a_class_without_floor() -> None:
 def test_a_class_that_a_topic_has_can_not_be_removed() -> None:
     before, after = cluster_body(*CLASSES), cluster_body(*CLASSES[1:])
     [told] = list_refusals(after, before, ClusterView(topics=[topic()]))
-    assert told.startswith("retention class standard can't be removed, because Topic shop/orders has it")
+    assert told.startswith("retention class standard can't be removed, because Topic shop/orders uses it")
     assert list_refusals(after, before, ClusterView(topics=[topic("payments")])) == []
     assert list_refusals(cluster_body(), before, ClusterView(topics=[topic()])) == [told]
 

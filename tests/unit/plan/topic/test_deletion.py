@@ -47,8 +47,8 @@ def test_where_people_expect_it_nothing_is_said(kept: Topic, facts: dict[str, An
     [
         ("doesn't allow namespace ns", topic(), {"allowed": False, "successor": OTHER}),
         ("belongs to Kafka or Sluice", topic(), {"seen": in_kafka("__consumer_offsets")}),
-        ("Topic ns/other manages it, too", topic(), {"seen": in_kafka(other=OTHER)}),
-        ("wasn't created for this object. To delete it", topic(origin="Adopted"), {}),
+        ("Topic ns/other also manages it", topic(), {"seen": in_kafka(other=OTHER)}),
+        ("didn't create it for this Topic object. To delete it", topic(origin="Adopted"), {}),
     ],
 )
 def test_where_people_may_expect_a_deletion_the_reason_is_said(why: str, kept: Topic, facts: dict[str, Any]) -> None:

@@ -33,7 +33,10 @@ def cluster(window: str, keep: str = "7d") -> dict[str, Any]:
 def test_a_class_with_a_window_that_ends_after_a_disk_is_full_gets_a_warning() -> None:
     assert list_refusals(cluster("30d"), cluster("1d"), ClusterView()) == []
     (said,) = warn_of_long_windows(cluster("30d"), cluster("1d"), None, NOW)
-    assert "class standard is 30d, but at its recent growth the disk of broker 2 is full at 2026-12-03" in said
+    assert (
+        "class standard is 30d, but at its recent rate of growth, the disk of broker 2 will be full at 2026-12-03"
+        in said
+    )
 
 
 @pytest.mark.parametrize("window", ["30d", "10d"], ids=["as it was", "shorter"])
