@@ -78,6 +78,17 @@ class AuditFact(StrEnum):
     COMMIT_SEEN = "CommitSeen"
 
 
+REPLAY_FACTS: Final = frozenset(
+    {
+        *(AuditFact.PLANNED, AuditFact.APPROVED, AuditFact.GLASS_BROKEN, AuditFact.STARTED, AuditFact.PACE_CHANGED),
+        *(AuditFact.SUSPEND, AuditFact.RESUME, AuditFact.CANCEL, AuditFact.REVOKE, AuditFact.UNDO),
+        *(AuditFact.COMPLETED, AuditFact.ALREADY_COMPLETED, AuditFact.FAILED, AuditFact.REFUSED, AuditFact.CANCELLED),
+        *(AuditFact.UNDONE, AuditFact.DELETED, AuditFact.FACTS_LOST),
+    }
+)
+"""The entries that a ReplayJob can have. Erasures and restores use some of them too."""
+
+
 @dataclass(frozen=True)
 class AuditEntry:
     """A fact for the audit log about an object, before the time and the object's name and UID are added.

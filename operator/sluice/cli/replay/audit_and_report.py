@@ -31,6 +31,7 @@ from sluice.cli.printing import format_documents, format_output, format_table, p
 from sluice.cli.replay.plan_output import describe_after_phase
 from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.journal.audit import TOPIC, AuditLog
+from sluice.journal.audit_entries import REPLAY_FACTS
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
@@ -119,6 +120,16 @@ def facts_table(found: Iterable[Fact]) -> str:
     return format_table(("TIME", "OBJECT", "FACT", "PLAN", "WHAT"), rows, wrap_last=True)
 
 
+def keep_replay_facts(facts: Sequence[Fact]) -> list[Fact]:
+    """The entries of ReplayJobs, among those of all objects with one name.
+
+    An entry doesn't state its object's kind, and Erasures and restores also have entries such as ``Approved``. So an
+    object is recognised as another kind by any one of its entries.
+    """
+    others = {fact.get("uid") for fact in facts if fact.get("fact") not in REPLAY_FACTS or "restore" in fact}
+    return [fact for fact in facts if fact.get("uid") not in others]
+
+
 def entry_of(fact: Fact) -> TimelineEntry:
     """Turn an entry of the audit log into a line of a timeline."""
     what = str(fact.get("fact"))
@@ -201,7 +212,7 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
             facts = [fact async for fact in _stream_facts(identity, f"{namespace}/{name}", namespace, context)]
             body = await kube.get(API_VERSION, "ReplayJob", namespace, name)
             job: ReplayJob | None = parse(body) if body else None
-            entries = sorted((entry_of(fact) for fact in facts), key=lambda entry: entry.at)
+            entries = sorted((entry_of(fact) for fact in keep_replay_facts(facts)), key=lambda entry: entry.at)
         else:
             job = await get_resource(kube, "ReplayJob", namespace, name)
             entries = timeline(job, await _events(kube, job))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -187,7 +188,7 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
             yield f"  {describe_version(mapping)} → " + _CONVERSIONS[mapping.by].format(to)
             yield from _describe_changes(mapping)
     if pace is not None:
-        long = format_duration(found.offsets // pace.records_per_second) if pace.records_per_second else None
+        long = format_duration(math.ceil(found.offsets / pace.records_per_second)) if pace.records_per_second else None
         yield f"pace: {pace}" + (f"; at this pace, the whole range takes {long}" if long else "")
     for warning in found.warnings:
         yield f"warning: {warning}"

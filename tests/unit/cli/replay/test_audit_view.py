@@ -17,6 +17,7 @@ from sluice.cli.replay.audit_and_report import (
     entry_of,
     explain_unreadable_audit,
     facts_table,
+    keep_replay_facts,
     timeline,
 )
 from sluice.cli.text_files import decode_text
@@ -188,3 +189,15 @@ def test_a_reader_without_the_right_is_named_with_the_missing_acl() -> None:
 def test_who_reads_has_to_be_said() -> None:
     found = CliRunner().invoke(app, ["audit"])
     assert (found.exit_code, "--user" in found.output) == (1, True)
+
+
+def test_a_replays_report_leaves_out_a_hold_an_erasure_and_a_restore_of_the_same_name() -> None:
+    replays = [{"fact": "Planned", "uid": "first"}, {"fact": "Approved", "uid": "applied-again"}]
+    others = [
+        {"fact": "Held", "uid": "hold"},
+        {"fact": "Approved", "uid": "erasure"},
+        {"fact": "ErasureStarted", "uid": "erasure"},
+        {"fact": "Planned", "uid": "cluster", "restore": "Archive shop/main"},
+        {"fact": "Completed", "uid": "cluster"},
+    ]
+    assert keep_replay_facts([*others, *replays]) == replays
