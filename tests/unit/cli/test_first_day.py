@@ -28,7 +28,7 @@ def test_jobs_that_were_refused_or_found_nothing_leave_status_and_doctor_green(s
     rewind = {"group": "biling", "to": {"at": "Earliest"}}
     shop.apply("ReplayJob", "shop", "back", {"clusterRef": CLUSTER_REF, "mode": "Rewind", "rewind": rewind})
     erased = shop.command("topic", "erase", "shop/orders", "--key", "nobody", "--name", "REQ-4712")
-    assert "Erasure shop/req-4712 is created" in erased.output
+    assert "Erasure shop/req-4712 created" in erased.output
     assert "KeyNotFound" in shop.command("erasure", "watch", "shop/REQ-4712", "--timeout", "1m").output
 
     status = shop.command("status", "-n", "shop")
@@ -121,7 +121,7 @@ COPY = ("replay", "create", "fix", "-n", "shop", "--cluster", THERE)
 def test_a_mistyped_topic_is_named_when_the_replay_is_created(shop, topics):
     created = shop.command(*COPY, *topics)
     assert created.exit_code == 0
-    assert created.stderr.startswith("warning: fix can't begin yet: topic ordres doesn't exist")
+    assert created.stderr.startswith("warning: fix can't start yet: topic ordres doesn't exist")
 
 
 def test_a_copy_onto_its_source_points_to_a_rewind(shop):

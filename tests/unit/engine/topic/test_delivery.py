@@ -103,7 +103,7 @@ async def test_the_writer_and_its_partitioner_are_named_and_no_key_is(declared, 
     assert world.condition(KEY, "KeysFit") == ("False", "WrongPartitioner")
     message = world.message(KEY, "KeysFit")
     assert f"match {other} (" in message
-    assert "fits producer 8 (partition" in message
+    assert "the records of producer 8 (partition" in message
     assert "producer 7" not in message
     assert "customer" not in str(world.status(KEY))
     assert world.read_metric("sluice_topic_misplaced_records", namespace="ns", name="orders") > 10

@@ -100,7 +100,7 @@ async def test_without_an_authorizer_records_and_offsets_are_kept_all_the_same()
     world.kafka.authorizer = False
     window = await open_window(world)
     assert "because this Kafka cluster has no authorizer" in world.message(window)
-    assert "All records stay. Offsets of 1 group are saved" in world.message(window)
+    assert "All records are kept. The offsets of 1 group are saved" in world.message(window)
 
 
 async def test_somebody_elses_rule_against_producers_stays_after_a_restore(world: World) -> None:

@@ -165,7 +165,7 @@ def test_every_cap_that_is_let_in_holds_the_ceiling_and_the_floor(cap: int) -> N
     [
         ({"atLeast": "5d"}, topic(config={"retention.bytes": "1"}), "a limit by size could delete records before"),
         ({"keep": "20d", "atMost": "30d"}, consumed("standard", "14d"), "already keeps them for 20d"),
-        ({"atMost": "10d"}, consumed("standard", "14d"), "have to be gone after 10d (`atMost`)"),
+        ({"atMost": "10d"}, consumed("standard", "14d"), "deleted within 10d (`atMost`)"),
     ],
 )
 def test_a_class_gets_no_promise_that_one_of_its_topics_would_break(
