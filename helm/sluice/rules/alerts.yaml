@@ -615,12 +615,12 @@ groups:
       - alert: SluiceReplayFailed
         expr: |
           max by (kind, namespace, name, reason) (
-            sluice_object_ready{kind="ReplayJob", reason=~"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord"} == 0
+            sluice_object_ready{kind="ReplayJob", reason=~"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged"} == 0
           )
           unless
           max by (kind, namespace, name, reason) (
             min_over_time(
-              sluice_object_ready{kind="ReplayJob", reason=~"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord"}[30m] offset 1h
+              sluice_object_ready{kind="ReplayJob", reason=~"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged"}[30m] offset 1h
             ) == 0
           )
         labels:

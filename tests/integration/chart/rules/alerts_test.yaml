@@ -691,6 +691,17 @@ tests:
             value: 1
       - expr: count by (severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
         eval_time: 80m
+  - name: 'a replay that an upgrade has stopped counts as failed'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="old",reason="RulesChanged"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{severity="warning", reason="RulesChanged", kind="ReplayJob", namespace="demo", name="old"}'
+            value: 1
   - name: 'a replay that has failed is told once, though nobody spoke of it while another replica took the lead'
     interval: 1m
     input_series:
