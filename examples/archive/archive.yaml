@@ -1,4 +1,4 @@
-# Archives the Topics with the label archive=yes. docs/guides/archive.md says how to create the two Secrets.
+# Archives the Topics with the label archive=yes. docs/guides/archive.md explains how to create the two Secrets.
 apiVersion: sluice.dev/v1alpha1
 kind: Archive
 metadata:
@@ -10,7 +10,7 @@ spec:
     selector:
       matchLabels: {archive: "yes"}
   storage: {url: "s3://acme-kafka/main", region: eu-central-1, secretName: bucket}
-  # Add confirmedCopy once a copy of the key is stored elsewhere. The condition Ready tells its value.
+  # Add confirmedCopy once a copy of the key is stored elsewhere. The Ready condition shows the value to use.
   encryption: {secretName: archive-root}
   keep: 400d
   verify: {schedule: "0 3 * * 0"}

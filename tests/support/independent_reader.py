@@ -1,4 +1,4 @@
-"""Reads an archive by docs/archive-format.md alone: it imports nothing of Sluice."""
+"""Reads an archive by docs/reference/archive-format.md alone: it imports nothing of Sluice."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """An archive in a bucket: its objects, encryption keys and catalog. Nothing here talks to Kubernetes or to brokers.
 
-``docs/archive-format.md`` specifies what is stored. The code uses these terms:
+``docs/reference/archive-format.md`` specifies what is stored. The code uses these terms:
 
 - A *chunk* is a range of one partition's record batches, encrypted. A *pack* is an object that contains many chunks.
 - A *commit* is a small object that lists new chunks. A chunk is only part of the archive once a commit lists it. The

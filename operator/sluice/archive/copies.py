@@ -23,7 +23,7 @@ Readers have different priorities:
 - A search for a record key, as for an erasure, must not miss any record. It reads the earliest copy.
 
 Each method puts the copies in its order of preference, and `_overlay` takes each offset from the first copy that
-contains it. These choices are part of the format (``docs/archive-format.md``, "Read a partition"), and
+contains it. These choices are part of the format (``docs/reference/archive-format.md``, "Read a partition"), and
 ``tests/support/independent_reader.py`` implements them a second time.
 """
 
