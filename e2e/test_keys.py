@@ -37,7 +37,7 @@ def test_keys_are_replaced_under_traffic_without_a_restart(environment: Environm
         assert told == "vault: Sluice has replaced the brokers' certificates"
         assert _presented(vault).isdisjoint(first)
 
-        assert "clients must read ca.crt again" in _sluice(space, "rotate", "cluster", "vault", "--ca")
+        assert "Clients must reload ca.crt" in _sluice(space, "rotate", "cluster", "vault", "--ca")
         assert _issuers(vault, _trusted(vault)) == {former_ca}
         # A client that has read its Secret in the overlap connects before and after it.
         in_overlap = vault.client()

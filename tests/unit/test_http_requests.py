@@ -241,7 +241,7 @@ async def test_a_body_may_be_exactly_as_large_as_the_limit(serve, form):
 @pytest.mark.parametrize(
     ("send", "status", "words"),
     [
-        (fetch_token, 503, "Sluice retries"),
+        (fetch_token, 503, "Sluice will retry"),
         (query_vault, 503, "is sealed"),
         (query_vault, 403, "Renew the token"),
         (read_signed_url, 503, "HTTP 503"),
@@ -375,6 +375,6 @@ async def test_a_connection_that_breaks_within_the_range_is_no_damage_of_the_arc
 
 async def test_a_token_endpoint_with_a_ca_that_is_no_certificate_is_not_contacted(serve):
     async with serve(respond_with(200, json.dumps({"access_token": "token"}))) as server:
-        with pytest.raises(TokenError, match="set it to a certificate in PEM"):
+        with pytest.raises(TokenError, match="provide a PEM certificate"):
             await fetch_token(server.url, "no certificate")
     assert not server.requests

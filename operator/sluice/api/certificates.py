@@ -46,29 +46,32 @@ class KeyStatus(Model):
     """The age of a CA or of the oldest broker certificate, and the state of its replacement."""
 
     since: Timestamp | None = Field(
-        default=None, description="When the CA or certificate was created, or replaced the former one."
+        default=None, description="When the CA or certificate was created, or when it replaced the previous one."
     )
     expires: Timestamp | None = Field(default=None, description="When the CA or certificate expires.")
     renew_at: Timestamp | None = Field(
         default=None,
         description="When Sluice will replace the CA or certificate. Missing if it is replaced only on request.",
     )
-    under_way: str | None = Field(default=None, description="The present step of a replacement, and what it waits for.")
+    under_way: str | None = Field(
+        default=None, description="The current step of a replacement, and what that step is waiting for."
+    )
     signs_at: Timestamp | None = Field(
         default=None,
         description="When the listeners' new CA begins to sign certificates, or when brokers begin to present a certificate from a new root CA. Clients must have loaded the new `ca.crt` by then.",
     )
     former_trusted_until: Timestamp | None = Field(
-        default=None, description="Latest time until which nodes accept certificates from a former CA."
+        default=None, description="Latest time until which nodes accept certificates from a previous CA."
     )
     rotations: int | None = Field(
         default=None, description="Number of replacements of the CA or certificate that the audit log has recorded."
     )
     request: str | None = Field(
         default=None,
-        description="Last value that Sluice has acted on of the annotation that requests a replacement, such as `sluice.dev/rotate-ca`.",
+        description="The last replacement request that Sluice has processed: the value of an annotation such as "
+        "`sluice.dev/rotate-ca`.",
     )
-    refused: str | None = Field(default=None, description="Why Sluice has refused the request in `request`.")
+    refused: str | None = Field(default=None, description="Why Sluice rejected the request in `request`.")
 
 
 class KeysStatus(Model):

@@ -37,11 +37,12 @@ class CertificateSource(Model):
         ),
         cel(
             "!has(self.duration) || has(self.issuerRef)",
-            "duration needs issuerRef, because Sluice doesn't renew the certificate in your Secret: leave duration out",
+            "duration requires issuerRef, because Sluice doesn't renew a certificate in your own Secret: remove "
+            "duration",
         ),
         cel(
             f"!has(self.duration) || !{is_duration_in_cel('self.duration')} || {length_in_cel('self.duration')} >= {milliseconds('1h')}",
-            "duration has to be at least 1h: cert-manager issues no shorter certificates",
+            "duration has to be at least 1h, which is the shortest lifetime that cert-manager supports",
         ),
     )
 
@@ -53,15 +54,17 @@ class CertificateSource(Model):
         description="Secret in the cluster's namespace with `tls.crt`, `tls.key` and optionally `ca.crt`, as PEM. Sluice reads it every minute, and never changes it.",
     )
     issuer_ref: IssuerReference | None = Field(
-        default=None, description="Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it."
+        default=None,
+        description="The cert-manager issuer to use. Sluice creates the Certificate, and cert-manager renews it.",
     )
     duration: Duration | None = Field(
         default=None,
-        description="With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for a CA.",
+        description="With `issuerRef`: the certificate lifetime to request. Default: `90d` for a listener, `365d` for a CA.",
     )
     ca_secret_ref: SecretKeyReference | None = Field(
         default=None,
-        description="Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root CA. Public root CAs needn't be added.",
+        description="Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root CA. You "
+        "don't have to add public root CAs.",
     )
 
 
@@ -75,7 +78,7 @@ class ListenerCertificate(CertificateSource):
                 max_length=253,
                 pattern=r"^((\*\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?|[0-9a-fA-F:]+)$",
                 json_schema_extra=pattern_message(
-                    "a name has to be a host name in lower case or an IP address, without a port"
+                    "each name has to be a lowercase host name or an IP address, without a port"
                 ),
             ),
         ]
@@ -87,5 +90,6 @@ class ListenerCertificate(CertificateSource):
     )
     switch_after: Duration | None = Field(
         default=None,
-        description="Time that clients get to load a `ca.crt` with a new root, before brokers present a certificate of that root. `0s` if clients trust the root already. Default: `keys.caOverlap`.",
+        description="Time that clients get to load a `ca.crt` with a new root, before brokers present a certificate from "
+        "that root. Set it to `0s` if clients already trust the root. Default: `keys.caOverlap`.",
     )

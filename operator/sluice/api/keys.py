@@ -25,7 +25,7 @@ def _between(field: str, shortest: str, longest: str, why: str) -> JsonDict:
     within = f"{length} >= {milliseconds(shortest)} && {length} <= {milliseconds(longest)}"
     return cel(
         f"!has(self.{field}) || !{is_duration_in_cel(f'self.{field}')} || ({within})",
-        f"{field} has to be between {shortest} and {longest}: {why}",
+        f"{field} has to be between {shortest} and {longest}, because {why}",
     )
 
 
@@ -37,8 +37,13 @@ class UserKeys(Model):
         _between(
             "certificateLifetime", "10m", "240d", "certificates are renewed after two thirds of a year at the latest"
         ),
-        _between("unusedFor", "10m", "3650d", "a client that restarts is without a connection for a while"),
-        _between("maxOverlap", "1m", "3650d", "to end logins at once, run kubectl sluice revoke user"),
+        _between("unusedFor", "10m", "3650d", "a client is disconnected for a while when it restarts"),
+        _between(
+            "maxOverlap",
+            "1m",
+            "3650d",
+            "clients need time to switch. To invalidate credentials immediately, run kubectl sluice revoke user",
+        ),
     )
 
     password_lifetime: Duration | None = Field(
@@ -50,15 +55,19 @@ class UserKeys(Model):
     )
     unused_for: Duration | None = Field(
         default=None,
-        description="Time without a connection at any broker after which a former login (credentials that were replaced) stops being valid. On an external cluster, such a login stays valid until the next rotation. Default: `1d`.",
+        description="After a rotation, the previous credentials become invalid once no client has been connected with "
+        "them for this long. On an external cluster, they remain valid until the next rotation. Default: "
+        "`1d`.",
     )
     max_overlap: Duration | None = Field(
         default=None,
-        description="Time after its replacement at which a former login stops being valid, even if clients still use it. Default: no limit.",
+        description="Maximum time for which the previous credentials remain valid after a rotation, even if clients "
+        "still use them. Default: no limit.",
     )
     in_maintenance_windows: bool | None = Field(
         default=None,
-        description="Whether credentials that have reached their lifetime wait for one of the cluster's `maintenanceWindows`. Default: false.",
+        description="Whether rotations that are due because of a lifetime wait for one of the cluster's "
+        "`maintenanceWindows`. Default: false.",
     )
 
 
@@ -70,16 +79,18 @@ class ClusterKeys(Model):
         _between("caLifetime", "30m", "3650d", "clients need time to read a new CA"),
         _between("caOverlap", "10s", "365d", "clients need time to read a new CA"),
         _between("clientsCaLifetime", "30m", "3650d", "clients need time to read a new certificate"),
-        _between("quorumCaLifetime", "1d", "3650d", "each new CA of the quorum restarts all nodes"),
+        _between("quorumCaLifetime", "1d", "3650d", "each replacement of the quorum's CA restarts all Kafka nodes"),
         cel(
             f"!has(self.caLifetime) || !has(self.caOverlap) || !{is_duration_in_cel('self.caLifetime')} || "
             f"!{is_duration_in_cel('self.caOverlap')} || "
             f"({length_in_cel('self.caOverlap')}) * 4 <= ({length_in_cel('self.caLifetime')})",
-            "caOverlap can be a quarter of caLifetime at most, since the overlap has to end before the former CA expires",
+            "caOverlap can be at most a quarter of caLifetime, because the overlap has to end before the previous CA "
+            "expires",
         ),
         cel(
             "!(has(self.ca) && has(self.caLifetime)) && !(has(self.clientsCa) && has(self.clientsCaLifetime))",
-            "Sluice doesn't renew a CA of your own: leave out caLifetime if keys.ca is set, and clientsCaLifetime if keys.clientsCa is set",
+            "Sluice doesn't renew a CA that you provide: remove caLifetime if keys.ca is set, and remove "
+            "clientsCaLifetime if keys.clientsCa is set",
         ),
     )
 
@@ -105,7 +116,8 @@ class ClusterKeys(Model):
     )
     in_maintenance_windows: bool | None = Field(
         default=None,
-        description="Whether renewals of the cluster's certificates and CAs wait for one of the `maintenanceWindows`. They wait for half of the remaining validity at most. Default: false.",
+        description="Whether renewals of the cluster's certificates and CAs wait for one of the `maintenanceWindows`. A "
+        "renewal waits for at most half of the remaining validity. Default: false.",
     )
     ca: CertificateSource | None = Field(
         default=None,
@@ -138,7 +150,7 @@ class NextLogin(Model):
     """A login that Sluice is creating."""
 
     name: str = Field(description="Name of the login.")
-    cause: Cause = Field(description="Why the login is created.")
+    cause: Cause = Field(description="Why the login is being created.")
     revoke: str | None = Field(
         default=None, description=f"Value of `{REVOKE_ANNOTATION}` when Sluice began to create the login."
     )
@@ -181,13 +193,16 @@ class FormerLogin(Model):
     last_used: Timestamp | None = Field(
         default=None, description="Last minute in which a connection with this login was seen."
     )
-    last_client: str | None = Field(default=None, description="Address from which that connection came.")
+    last_client: str | None = Field(
+        default=None, description="Address of the client that was last connected with this login."
+    )
     clients: list[FormerClient] | None = Field(
         default=None,
-        description=f"Clients that were connected with this login within `keys.unusedFor`: the latest {MOST_CLIENTS}, the latest first. Missing on an external cluster.",
+        description=f"Clients that were connected with this login within `keys.unusedFor`. Lists at most {MOST_CLIENTS}, "
+        "the most recent first. Missing on an external cluster.",
     )
     more_clients: bool | None = Field(
-        default=None, description="True if brokers have seen more clients in that time than `clients` lists."
+        default=None, description="True if brokers have seen more clients within `keys.unusedFor` than `clients` lists."
     )
     members: list[FormerMember] | None = Field(
         default=None,
@@ -196,5 +211,6 @@ class FormerLogin(Model):
     certificate_not_after: Timestamp | None = Field(default=None, description="When the login's certificate expires.")
     ends_at_latest: Timestamp | None = Field(
         default=None,
-        description="When the login stops being valid even if it is in use: after `maxOverlap`, or with its certificate.",
+        description="When the login stops being valid even if it is in use: after `maxOverlap`, or when its certificate "
+        "expires.",
     )

@@ -14,7 +14,7 @@ Prefix = Annotated[
         max_length=60,
         pattern=r"^[a-zA-Z0-9][a-zA-Z0-9._-]*$",
         json_schema_extra=pattern_message(
-            'a prefix has to start with a letter or digit, and may have only letters, digits, dots, underscores and hyphens. It takes no wildcard: write "shop." instead of "shop.*"'
+            'a prefix has to start with a letter or digit, and may contain only letters, digits, dots, underscores and hyphens. Wildcards are not supported: write "shop." instead of "shop.*"'
         ),
     ),
 ]
@@ -27,7 +27,7 @@ class Tenant(Model):
         max_length=63,
         pattern=r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?$",
         json_schema_extra=pattern_message("namespace has to be the name of one namespace, without a wildcard"),
-        description="The namespace. `allowedNamespaces` must allow it, too.",
+        description="The tenant's namespace, which must also be in `allowedNamespaces`.",
     )
     prefixes: list[Prefix] = Field(
         min_length=1,

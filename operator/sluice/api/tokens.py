@@ -21,12 +21,13 @@ class NamespaceSubjects(Model):
         max_length=63,
         pattern=r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?$",
         json_schema_extra=pattern_message("namespace has to be the name of one namespace, without a wildcard"),
-        description="The namespace. `allowedNamespaces` must allow it, too.",
+        description="The namespace, which must also be in `allowedNamespaces`.",
     )
     subjects: list[Annotated[str, Field(min_length=1, max_length=LONGEST_SUBJECT)]] = Field(
         min_length=1,
         max_length=200,
-        description="Subjects that Users of this namespace may set in `spec.subject`. `*` stands for any characters, as in `shop-*` or `*@shop.example.com`.",
+        description="Subjects that Users of this namespace may set in `spec.subject`. `*` matches any characters, as in "
+        "`shop-*` or `*@shop.example.com`.",
     )
 
 
@@ -37,15 +38,17 @@ class Oidc(Model):
         max_length=500,
         pattern=HTTPS_URL,
         json_schema_extra=pattern_message(
-            "issuer has to be a URL that begins with https://, exactly as in the claim iss"
+            "issuer has to be a URL that begins with https://, exactly as it appears in the tokens' iss claim"
         ),
-        description="URL of the issuer, exactly as in the tokens' claim `iss`.",
+        description="URL of the issuer, exactly as in the tokens' `iss` claim.",
     )
     audience: str = Field(
         max_length=253,
         pattern=r"^[!-+\--~]+$",
-        json_schema_extra=pattern_message("audience has to be one value of the claim aud, without spaces or commas"),
-        description="Value that a token's claim `aud` has to contain. Choose one that no other service accepts.",
+        json_schema_extra=pattern_message(
+            "audience has to be a single value of the aud claim, without spaces or commas"
+        ),
+        description="Value that a token's `aud` claim has to contain. Choose a value that no other service accepts.",
     )
     subject_claim: str = Field(
         default="sub",
@@ -55,7 +58,7 @@ class Oidc(Model):
             **pattern_message("subjectClaim has to be the name of one claim, without spaces"),
             **omit_default(),
         },
-        description="Claim that a User's `spec.subject` is compared with. Clients must be unable to choose its value.",
+        description="Claim that a User's `spec.subject` is compared with. Use a claim that clients can't set themselves.",
     )
     jwks_uri: str | None = Field(
         default=None,
@@ -72,7 +75,8 @@ class Oidc(Model):
         default_factory=list,
         max_length=500,
         json_schema_extra=list_map_keys("namespace"),
-        description="Subjects that Users of other namespaces may name. Users in the cluster's own namespace may name any.",
+        description="Subjects that Users in other namespaces may use. Users in the cluster's own namespace may use any "
+        "subject.",
     )
 
 

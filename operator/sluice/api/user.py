@@ -90,7 +90,7 @@ class Acl(Model):
     model_config = rules(
         cel(
             "self.resource == 'Cluster' ? !has(self.name) : has(self.name)",
-            "name is needed for Topic, Group, TransactionalId, DelegationToken and User, and not allowed for Cluster",
+            "name is required for Topic, Group, TransactionalId, DelegationToken and User, and not allowed for Cluster",
         ),
     )
 
@@ -110,7 +110,8 @@ class Acl(Model):
         default="*",
         min_length=1,
         max_length=253,
-        description="IP address of the clients that the ACL applies to; `*` is any. Kafka 4.4 and later also take a range, such as `10.0.0.0/8`.",
+        description="IP address of the clients that the ACL applies to; `*` means all clients. Kafka 4.4 and later also "
+        "accept a range, such as `10.0.0.0/8`.",
     )
 
 
@@ -118,13 +119,13 @@ class Quotas(Model):
     """Limits per broker (Kafka applies them on each broker by itself)."""
 
     producer_byte_rate: int | None = Field(
-        default=None, ge=1, description="Bytes a second that the user may produce to a broker."
+        default=None, ge=1, description="Bytes per second that the user may produce to each broker."
     )
     consumer_byte_rate: int | None = Field(
-        default=None, ge=1, description="Bytes a second that the user may fetch from a broker."
+        default=None, ge=1, description="Bytes per second that the user may fetch from each broker."
     )
     request_percentage: int | None = Field(
-        default=None, ge=1, description="Share of a broker's request threads, in per cent of one thread."
+        default=None, ge=1, description="Share of a broker's request threads, as a percentage of one thread."
     )
 
 
@@ -143,47 +144,50 @@ class UserSpec(Model):
         # Every User from before authentication External has such a name: the rule holds nothing up.
         cel(
             f"!has(self.userName) || self.authentication == 'External' || self.userName.matches('{USER_NAME}')",
-            'userName has a character that isn\'t allowed, or more than 64: use only letters, digits and the characters "." "_" "-" (with authentication: External, it can be the name of any principal)',
+            'userName is longer than 64 characters, or contains a character that isn\'t allowed: use only letters, digits and the characters "." "_" "-" (with authentication: External, it can be the name of any principal)',
         ),
         cel(
             "!has(self.keys) || self.authentication != 'External'",
-            "with authentication: External, Sluice has no credentials to rotate: leave out spec.keys",
+            "with authentication: External, Sluice has no credentials to rotate: remove spec.keys",
         ),
         cel(
             "has(self.serviceAccountName) == (self.authentication == 'ServiceAccount')",
-            "authentication: ServiceAccount and serviceAccountName need each other: set both, or leave both out",
+            "authentication: ServiceAccount and serviceAccountName have to be used together: set both or neither",
         ),
         cel(
             "has(self.subject) == (self.authentication == 'OIDC')",
-            "authentication: OIDC and spec.subject need each other: set both, or leave both out",
+            "authentication: OIDC and spec.subject have to be used together: set both or neither",
         ),
         cel(
             "!(self.authentication in ['ServiceAccount', 'OIDC']) || !has(self.keys) || !(has(self.keys.passwordLifetime) || has(self.keys.certificateLifetime))",
-            "the issuer decides how long tokens live: leave out keys.passwordLifetime and keys.certificateLifetime",
+            "the lifetime of tokens is set by their issuer: remove keys.passwordLifetime and keys.certificateLifetime",
         ),
         cel(
             "!(has(self.restartOnRotation) || has(self.secretMountPath)) || self.authentication != 'External'",
-            "with authentication: External, Sluice creates no Secret: leave out restartOnRotation and secretMountPath",
+            "with authentication: External, Sluice creates no Secret: remove restartOnRotation and secretMountPath",
         ),
         cel(
             "!has(self.restartWindows) || has(self.restartOnRotation)",
-            "restartWindows has no effect without restartOnRotation: list the workloads there, or leave it out",
+            "restartWindows has no effect without restartOnRotation: list workloads in restartOnRotation, or remove "
+            "restartWindows",
         ),
         cel(
             "!has(self.passwordSecretRef) || self.authentication == 'SCRAM-SHA-512'",
-            "passwordSecretRef needs authentication: SCRAM-SHA-512: set that, or leave passwordSecretRef out",
+            "passwordSecretRef requires authentication: SCRAM-SHA-512. Change authentication, or remove "
+            "passwordSecretRef",
         ),
         cel(
             "!has(self.passwordSecretRef) || !has(self.keys) || !has(self.keys.passwordLifetime)",
-            "Sluice never replaces the password in passwordSecretRef: leave out keys.passwordLifetime",
+            "Sluice never replaces the password in passwordSecretRef: remove keys.passwordLifetime",
         ),
         cel(
             "!has(self.passwordSecretRef) || !has(self.secretName) || self.secretName != self.passwordSecretRef.name",
-            "Sluice writes the Secret in secretName, and only reads that in passwordSecretRef: name two different Secrets",
+            "secretName and passwordSecretRef have to refer to different Secrets, because Sluice writes the first "
+            "and only reads the second",
         ),
         cel(
             "!has(self.adoptIn) || (has(self.adoptExisting) && self.adoptExisting)",
-            "adoptIn has no effect without adoptExisting: true: set both, or leave adoptIn out",
+            "adoptIn has no effect without adoptExisting: true: set both, or remove adoptIn",
         ),
     )
 
@@ -192,7 +196,7 @@ class UserSpec(Model):
         default=None,
         pattern=r"^[^*\x00-\x1f][^\x00-\x1f]*$",
         json_schema_extra=pattern_message(
-            "userName begins with * (which means all users), or has a line break: name one principal"
+            "userName begins with * (which means all users), or contains a line break: specify a single principal"
         ),
         min_length=1,
         max_length=500,
@@ -201,18 +205,24 @@ class UserSpec(Model):
     )
     authentication: AuthenticationType = Field(
         default=AuthenticationType.TLS,
-        description="How the user authenticates: a client certificate, a password (SCRAM), or a token of Kubernetes (`ServiceAccount`) or of another issuer (`OIDC`). `External`: with credentials that it already has. Sluice then manages ACLs and quotas only, creates no Secret, and leaves passwords as they are.",
+        description="How the user authenticates: a client certificate, a password (SCRAM), or a token from Kubernetes "
+        "(`ServiceAccount`) or from another issuer (`OIDC`). Use `External` for credentials that are managed "
+        "elsewhere. Sluice then manages only ACLs and quotas, creates no Secret, and doesn't change "
+        "passwords.",
     )
     password_secret_ref: SecretKeyReference | None = Field(
         default=None,
-        description="With `authentication: SCRAM-SHA-512`: a Secret of your own that has the password. Sluice reads it every 30 seconds, and never writes it. You need the right to read it. Default: Sluice creates a password.",
+        description="With `authentication: SCRAM-SHA-512`: your own Secret that contains the password. Sluice reads it "
+        "every 30 seconds, and never changes it. You need permission to read the Secret. Default: Sluice "
+        "generates a password.",
     )
     service_account_name: str | None = Field(
         default=None,
         max_length=253,
         pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
         json_schema_extra=pattern_message(
-            "serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without that namespace"
+            "serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without a "
+            "namespace prefix"
         ),
         description="With `authentication: ServiceAccount`: the ServiceAccount in this namespace whose tokens log in as this user.",
     )
@@ -220,7 +230,7 @@ class UserSpec(Model):
         default=None,
         max_length=LONGEST_SUBJECT,
         pattern=r"^[^\x00-\x20]([^\x00-\x1f]*[^\x00-\x20])?$",
-        json_schema_extra=pattern_message("subject has to be one line, without spaces at its ends"),
+        json_schema_extra=pattern_message("subject has to be a single line, without leading or trailing spaces"),
         description="With `authentication: OIDC`: tokens with exactly this value in the listener's `subjectClaim` log in as this user.",
     )
     listener: str | None = Field(
@@ -236,28 +246,35 @@ class UserSpec(Model):
     )
     adopt_existing: bool = Field(
         default=False,
-        description="Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that Sluice didn't create. Its password is replaced (not with `authentication: External`), so clients with the former password can't connect any more. Its ACLs and quotas are replaced with those of this object. Without this consent, such a User is refused (`Conflict`). If the User has been applied to one Kafka, a takeover in another also needs `adoptIn`. Sluice's own principal can't be taken over.",
+        description="Allows Sluice to take over a principal whose passwords (SCRAM), ACLs or quotas in Kafka were "
+        "created outside Sluice. Its password is replaced (except with `authentication: External`), so "
+        "clients with the old password can no longer connect. Its ACLs and quotas are replaced with those of "
+        "this object. Without this field, such a User reports `Conflict`. If the User has been applied to "
+        "one Kafka cluster, a takeover in another also requires `adoptIn`. Sluice's own principal can't be "
+        "taken over.",
     )
     adopt_in: str | None = Field(
         default=None,
         min_length=1,
         max_length=100,
-        description="Cluster id of the only Kafka in which `adoptExisting` counts (`status.clusterId` of the MessagingCluster). Default: the Kafka that the User was last applied to. Set it to take a principal over after the MessagingCluster was pointed to another Kafka.",
+        description="ID of the only Kafka cluster to which `adoptExisting` applies (`status.clusterId` of the "
+        "MessagingCluster). Default: the cluster that the User was last applied to. Set it to take over a "
+        "principal after you point the MessagingCluster to another Kafka cluster.",
     )
-    quotas: Quotas | None = Field(default=None, description="Limits for this user.")
+    quotas: Quotas | None = Field(default=None, description="Kafka quotas for this user.")
     backpressure: BackpressureConsent | None = Field(
-        default=None, description="Terms on which ConsumerGroups may slow this user."
+        default=None, description="Conditions under which ConsumerGroups may throttle this user."
     )
     keys: UserKeys | None = Field(
         default=None,
-        description="When the credentials are rotated. Each field replaces that of the cluster's `spec.keys.users`. The cluster needs `spec.keys`.",
+        description="When the credentials are rotated. Each field overrides the same field in the cluster's "
+        "`spec.keys.users`. The cluster needs `spec.keys`.",
     )
     secret_name: str | None = Field(
         default=None,
         min_length=1,
         max_length=253,
-        description="Name of the Secret that receives credentials and client configurations; `<name>-kafka` unless "
-        "set.",
+        description="Name of the Secret that receives credentials and client configurations. Default: `<name>-kafka`.",
     )
     secret_mount_path: str | None = Field(
         default=None,
@@ -266,19 +283,23 @@ class UserSpec(Model):
         json_schema_extra=pattern_message(
             "secretMountPath has to be an absolute path of letters, digits and the characters . _ - such as /etc/kafka-user"
         ),
-        description="Folder at which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret also has client configurations that refer to the mounted files by path.",
+        description="Directory in which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret also "
+        "contains client configurations that refer to the mounted files by path.",
     )
     restart_on_rotation: list[WorkloadName] | None = Field(
         default=None,
         max_length=MOST_WORKLOADS,
         json_schema_extra={"x-kubernetes-list-type": "set"},
-        description="Workloads of this namespace, such as `Deployment/billing`, `StatefulSet/NAME` or `DaemonSet/NAME`. Sluice restarts them one at a time when the credentials or trusted CAs in the Secret change. You need the right to patch them.",
+        description="Workloads in this namespace, such as `Deployment/billing`, `StatefulSet/NAME` or `DaemonSet/NAME`. "
+        "Sluice restarts them one at a time when the credentials or trusted CAs in the Secret change. You "
+        "need permission to patch them.",
     )
     restart_windows: list[RestartWindow] | None = Field(
         default=None,
         min_length=1,
         max_length=20,
-        description="Times in which the restarts of `restartOnRotation` may begin. Clients whose credentials end before the next window don't wait. Default: any time.",
+        description="Time windows in which the restarts for `restartOnRotation` may start. A restart doesn't wait if the "
+        "client's credentials become invalid before the next window. Default: any time.",
     )
 
 
@@ -286,7 +307,7 @@ class UserStatus(Status):
     """Observed state of the user."""
 
     user_name: str | None = Field(default=None, description="Name of the principal in Kafka.")
-    cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka that has the principal.")
+    cluster_id: str | None = Field(default=None, description="ID of the Kafka cluster in which the principal exists.")
     origin: UserOrigin | None = Field(
         default=None,
         description="Whether Sluice created the principal for this object (`Created`) or found it in Kafka (`Adopted`). With `authentication: External`, an adopted principal keeps its ACLs and quotas when the object is deleted. Missing if an earlier release of Sluice applied the object.",
@@ -297,9 +318,11 @@ class UserStatus(Status):
     )
     slowed: Slowed | None = Field(
         default=None,
-        description="The quota that limits this user's writes. Present only while ConsumerGroups slow the user.",
+        description="The quota that limits this user's writes. Present only while ConsumerGroups throttle the user.",
     )
-    login: Login | None = Field(default=None, description="The login in the Secret, if the cluster has `spec.keys`.")
+    login: Login | None = Field(
+        default=None, description="The current login (the credentials in the Secret), if the cluster has `spec.keys`."
+    )
     next_login: NextLogin | None = Field(
         default=None, description="The login that is about to replace the one in the Secret."
     )
@@ -329,11 +352,13 @@ class UserStatus(Status):
     )
     ignored_requests: dict[str, str] | None = Field(
         default=None,
-        description="Annotations to rotate or revoke that were set while that wasn't possible, as without `spec.keys` in the cluster. Sluice never carries these values out.",
+        description="Rotation and revocation requests (annotations) that were made while they weren't possible, for "
+        "example without `spec.keys` in the cluster. Sluice never carries out these requests.",
     )
     secret_repairs: int | None = Field(
         default=None,
-        description="Rotations in a row that were needed because somebody else had changed or deleted the Secret. Sluice stops after three.",
+        description="Number of consecutive rotations that were needed because something else had changed or deleted the "
+        "Secret. Sluice stops after three.",
     )
 
 

@@ -57,14 +57,14 @@ async def request_rotation(
 def explain_refused_rotation(cluster: Cluster) -> str | None:
     """The reason that the operator wouldn't rotate this cluster's certificates or CAs, or None."""
     if cluster.spec.external is not None:
-        return "the cluster is external, so Sluice doesn't have its certificates"
+        return "the cluster is external, so Sluice doesn't manage its certificates"
     if cluster.paused:
-        return f"the cluster is paused: remove its annotation {PAUSED_ANNOTATION} first"
+        return f"the cluster is paused: remove its {PAUSED_ANNOTATION} annotation first"
     if cluster.status.keys is not None:
         return None
     if cluster.spec.keys is None:
-        return "the cluster has no spec.keys: add keys: {} to its spec, which restarts each node twice"
-    return "its brokers can't reload certificates yet: wait until the restarts for spec.keys are complete"
+        return "the cluster has no spec.keys. Add keys: {} to its spec, which restarts each Kafka node twice"
+    return "its brokers can't reload certificates yet: wait until the restarts that enable spec.keys have finished"
 
 
 def _current_step(status: KeysStatus, subject: Subject) -> str | None:
@@ -94,6 +94,6 @@ def _describe_unconfirmed(cluster: Cluster, subject: Subject, value: str, second
         why = _describe_state(status, subject)
     else:
         ready = find_condition(cluster, ConditionType.READY)
-        says = f". The cluster's condition Ready says: {ready.message}" if ready else ""
-        why = f"Sluice hasn't begun to replace {NOUNS[subject]}. Check that the operator runs{says}"
-    return f"not complete within {format_duration(seconds)}. The request stays. {why}"
+        says = f". The cluster's Ready condition reports: {ready.message}" if ready else ""
+        why = f"Sluice hasn't started to replace {NOUNS[subject]}. Check that the operator is running{says}"
+    return f"not complete within {format_duration(seconds)}. The request is still pending. {why}"

@@ -33,7 +33,7 @@ class _TokenFile:
             raise TokenError(f"the token in {self.path} can't be read: {error.strerror}") from error
         token = Token.parse(text, f"the content of {self.path}")
         if token.expired:
-            raise TokenError(f"the token in {self.path} expired at {token.expiry}: put a new one there")
+            raise TokenError(f"the token in {self.path} expired at {token.expiry}: write a new token to that file")
         return token
 
 
@@ -61,7 +61,7 @@ async def with_tokens(settings: ConnectionSettings, config: Mapping[str, Any]) -
 def _build_source(settings: ConnectionSettings, config: Mapping[str, Any]) -> TokenSource:
     if settings.sasl_mechanism == AWS_MECHANISM:
         if (region := config.get("aws.region") or find_region(settings.bootstrap_servers)) is None:
-            raise ValueError("bootstrap.servers doesn't name one AWS region: set aws.region")
+            raise ValueError("the AWS region can't be determined from bootstrap.servers: set aws.region")
         return AwsIam(str(region))
     url = str(config.get(f"{_PREFIX}token.endpoint.url", ""))
     if url.startswith("file:"):
@@ -69,8 +69,8 @@ def _build_source(settings: ConnectionSettings, config: Mapping[str, Any]) -> To
     client_id, secret = (str(config.get(f"{_PREFIX}client.{name}", "")) for name in ("id", "secret"))
     if not (url and client_id and secret):
         raise ValueError(
-            f"{OAUTHBEARER} needs {_PREFIX}token.endpoint.url: set it to file:///PATH of a token, or to an OAuth"
-            f" server's URL, with {_PREFIX}client.id and {_PREFIX}client.secret"
+            f"{OAUTHBEARER} needs {_PREFIX}token.endpoint.url: set it to file:///PATH for a token file, or to an "
+            f"OAuth server's URL together with {_PREFIX}client.id and {_PREFIX}client.secret"
         )
     ca_file = config.get("https.ca.location")
     ca = Path(ca_file).read_text(encoding="utf-8") if ca_file else config.get("https.ca.pem")

@@ -51,13 +51,16 @@ async def request_new_keys(kube: Kube, user: User, reason: str, seconds: float, 
             why = explain_unrotatable(user, cluster) if cluster else None
             return print_failure(f"{user.name}: nothing was changed: {why or _explain_no_keys(user)}")
         if revoke and (begun := user.status.next_login) and begun.revoke == value and begun.others_ended:
-            then = f"Its Secret gets new ones when the User is applied again. {_quote_ready(user)}"
+            then = (
+                "Sluice writes new credentials to the Secret as soon as it can apply the User again. "
+                f"{_quote_ready(user)}"
+            )
             if user.spec.password_secret_ref is not None:
                 then = (
                     f"Write a new password into {describe_source(user)}. Clients then have to log in with the user"
                     f" name {begun.name}."
                 )
-            typer.echo(f"{user.name}: every running broker refuses its former credentials. {then}")
+            typer.echo(f"{user.name}: all running brokers now reject this User's previous credentials. {then}")
             return 0
         if time.monotonic() >= end:
             return print_failure(describe_unconfirmed(user, seconds, revoke=revoke))
@@ -80,12 +83,13 @@ async def _cluster(kube: Kube, user: User) -> Cluster | None:
 def explain_refused_request(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:
     """The reason that the operator would refuse to rotate or revoke the User's credentials; None if none is known."""
     if user.paused and not revoke:
-        return f"the User is paused: remove its annotation {PAUSED_ANNOTATION} first"
+        return f"the User is paused: remove its {PAUSED_ANNOTATION} annotation first"
     if cluster is None:
         return None
     if is_read_only(cluster):
         return (
-            f"MessagingCluster {cluster.name} has spec.external.readOnly: true, so Sluice changes no credentials there"
+            f"MessagingCluster {cluster.name} has spec.external.readOnly: true, so Sluice doesn't change credentials "
+            "in it"
         )
     if user.status.principals and not revoke:
         return explain_rotation_wait(user.status.former_logins, key_policy(user, cluster), datetime.now(UTC))
@@ -97,19 +101,23 @@ def describe_unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
     risk = ", so its credentials may still work" if revoke else ""
     why = _quote_ready(user)
     return (
-        f"{user.name}: not confirmed within {format_duration(seconds)}{risk}. The request stays, and Sluice keeps"
-        f" trying. {why}"
+        f"{user.name}: not confirmed within {format_duration(seconds)}{risk}. The request is still pending, and "
+        f"Sluice keeps trying. {why}"
     )
 
 
 def _quote_ready(user: User) -> str:
     ready = find_condition(user, ConditionType.READY)
-    return f"The User says: {ready.message}" if ready and ready.message else "Check that the operator runs"
+    return (
+        (f"The User's Ready condition reports: {ready.message}")
+        if ready and ready.message
+        else ("Check that the operator is running")
+    )
 
 
 def _explain_no_keys(user: User) -> str:
     if user.spec.authentication is AuthenticationType.EXTERNAL:
-        return "Sluice doesn't have the credentials of a User with authentication: External"
+        return "Sluice doesn't manage the credentials of a User with authentication: External"
     return f"MessagingCluster {user.spec.cluster_ref.name} has no spec.keys: ask its owner to set keys: {{}}"
 
 
@@ -117,29 +125,35 @@ def describe_confirmed(user: User, cluster: Cluster | None, *, revoke: bool) -> 
     """The message for a completed rotation or revocation: its result, and what is left to do."""
     status = user.status
     noun = "principal" if status.principals else "login"
-    new = f"Secret {status.secret_name} has the new {noun} {status.login.name if status.login else ''}"
+    new = f"Secret {status.secret_name} now contains the new {noun} {status.login.name if status.login else ''}"
     if not revoke:
-        former = name_items(noun, [login.name for login in status.former_logins], "stay")
-        until = "until the next rotation, or keys.maxOverlap" if status.principals else "while in use"
+        former = name_items(noun, [login.name for login in status.former_logins], "remain")
+        until = "until the next rotation, or until keys.maxOverlap has passed" if status.principals else "while in use"
         stay = (
-            f" The former {former} valid {until}: restart clients with the new Secret." if status.former_logins else ""
+            f" The previous {former} valid {until}. Restart your clients so that they read the new credentials."
+            if status.former_logins
+            else ""
         )
         return f"{user.name}: {new}.{stay}{_client_lines(user, datetime.now(UTC))}{_restart_lines(user)}"
-    message = f"{user.name}: every running broker refuses its former {noun}s. {new}: restart clients with it."
+    message = (
+        f"{user.name}: all running brokers now reject this User's previous credentials. {new}. Restart your "
+        "clients so that they read the new credentials."
+    )
     if status.principals:
         message += (
-            "\nWarning: Kafka doesn't close open connections. They keep the rights that it gives without an ACL of"
-            " their own: by User:*, by super.users, or for lack of an authorizer."
+            "\nWarning: Kafka doesn't close open connections. They keep any access that doesn't depend on this "
+            "User's ACLs: through ACLs for User:*, through super.users, or because the cluster has no authorizer."
         )
     if status.tokens is not None and status.tokens.not_before is not None:
         message = (
-            f"{user.name}: every running broker refuses its tokens from before "
-            f"{format_time(status.tokens.not_before)}. Newer tokens work: replace its pods, "
-            "or make its clients fetch new tokens."
+            f"{user.name}: all running brokers now reject this User's tokens that were issued before "
+            f"{format_time(status.tokens.not_before)}. Newer tokens are accepted, so replace the clients' pods, or "
+            "make the clients fetch new tokens."
         )
     if away := [node.name for node in (cluster.status.nodes if cluster else ()) if not node.ready]:
         message += (
-            f"\nWarning: {name_items('node', away, 'are')} not ready. Such a node learns of this from the controllers."
+            f"\nWarning: {name_items('node', away, 'are')} not ready. A node receives the revocation from the "
+            "controllers when it reconnects."
         )
     return message + _restart_lines(user)
 
@@ -147,7 +161,7 @@ def describe_confirmed(user: User, cluster: Cluster | None, *, revoke: bool) -> 
 def _client_lines(user: User, now: datetime) -> str:
     """Further lines about the clients that still use a former login."""
     return "".join(
-        f"\nThe former login {describe_use(login, addresses)}."
+        f"\nThe previous login {describe_use(login, addresses)}."
         for login in user.status.former_logins
         if (addresses := recent_clients(login, now))
     )
@@ -157,7 +171,11 @@ def _restart_lines(user: User) -> str:
     """Further lines about the workloads in ``restartOnRotation``."""
     restarts = user.status.restarts
     coming = [item.workload for item in restarts if item.state in (RestartState.WAITING, RestartState.ROLLING_OUT)]
-    lines = [f"Sluice restarts {join_some(coming)}: see the User's condition ClientsRestarted."] if coming else []
+    lines = (
+        [f"Sluice will restart {join_some(coming)}. The User's ClientsRestarted condition shows the progress."]
+        if coming
+        else []
+    )
     troubled = [item for item in restarts if item.message and item.workload not in coming]
     lines += [f"Warning: {item.workload}: {item.message}" for item in troubled]
     return "".join(f"\n{line}" for line in lines)

@@ -67,8 +67,9 @@ async def check_password_secret(
     name, namespace = find_secret_to_authorize(body, old), body["metadata"]["namespace"]
     if name is not None and not await is_allowed(kube, userinfo, ReviewedAction("get", "", "secrets", namespace, name)):
         raise kopf.AdmissionError(
-            f"{userinfo.get('username', '')} may not read Secret {name} in namespace {namespace}, and Sluice would copy"
-            " a value from there into the User's Secret (spec.passwordSecretRef): ask for that right",
+            f"{userinfo.get('username', '')} may not read Secret {name} in namespace {namespace}. You need that "
+            "permission because Sluice copies the password from that Secret into the User's Secret "
+            "(spec.passwordSecretRef)",
             code=FORBIDDEN,
         )
 
@@ -88,8 +89,9 @@ async def check_restarts(
     who, namespace = userinfo.get("username", ""), body["metadata"]["namespace"]
     if denied := await _list_denied_workloads(kube, userinfo, namespace, workloads_to_authorize(body, old)):
         raise kopf.AdmissionError(
-            f"{who} may not patch {join_some(denied)} in namespace {namespace}, and this change of the User can cause a"
-            " restart there (spec.restartOnRotation): ask for that right, or remove the entry from the list",
+            f"{who} may not patch {join_some(denied)} in namespace {namespace}. You need that permission because this "
+            "change to the User can restart the workloads in spec.restartOnRotation. Ask for the permission, or "
+            "remove the workload from the list",
             code=FORBIDDEN,
         )
     if not requests_revocation(body, old):
@@ -101,7 +103,7 @@ async def check_restarts(
     except kopf.AdmissionError:
         denied, why = listed_workloads(body), f"it couldn't check whether {who} may"
     keep_annotation(body, patch, NOT_RESTARTED_ANNOTATION, ",".join(denied) or None)
-    return [f"Sluice won't restart {join_some(denied)} for this revocation, as {why}"] if denied else []
+    return [f"Sluice won't restart {join_some(denied)} after this revocation, because {why} do so"] if denied else []
 
 
 async def _list_denied_workloads(

@@ -97,7 +97,7 @@ class WebhookCertificate:
                     }
                 )
                 if created:
-                    _LOG.info("webhook certificate made")
+                    _LOG.info("webhook certificate created")
             data: dict[str, str] = secret.get("data") or {}
             if not needs_new_certificate(data, names, _now()):
                 return data
@@ -132,7 +132,7 @@ class WebhookCertificate:
             try:
                 await self._kube.patch("admissionregistration.k8s.io/v1", kind, None, self._configuration, patch)
             except ConflictError:
-                _LOG.debug("%s has changed meanwhile", kind)  # by another replica, as a rule
+                _LOG.debug("%s has changed in the meantime", kind)  # by another replica, as a rule
                 return False
         return True
 

@@ -26,8 +26,8 @@ _CHANGING: Final = re.compile(r"\s*(?:[\r\n]|Trace ID:).*", re.DOTALL)
 """The end of a description that differs with each request, and would have a status written each time."""
 _REMEDIES: Final = {
     "invalid_client": "correct the client's ID and secret",
-    "unauthorized_client": "correct the client's ID and secret, or allow it the grant client_credentials",
-    "unsupported_grant_type": "allow the client the grant client_credentials",
+    "unauthorized_client": "correct the client's ID and secret, or enable the client_credentials grant for the client",
+    "unsupported_grant_type": "enable the client_credentials grant for the client",
     "invalid_scope": "correct the scope",
 }
 _MSK_HOST: Final = re.compile(
@@ -63,7 +63,10 @@ class ClientCredentials:
         expires = int(asked_at + float(life)) if re.fullmatch(r"[1-9][0-9]*(\.[0-9]+)?", life) else None
         token = Token.parse(answer["access_token"], f"the access_token of {self._endpoint}", expires)
         if token.expired:
-            raise TokenError(f"{self._endpoint} gives a token that expired at {token.expiry}: check both clocks")
+            raise TokenError(
+                f"{self._endpoint} returned a token that expired at {token.expiry}: check the clocks of both "
+                "Sluice and the OAuth server"
+            )
         return token
 
     @property
@@ -81,7 +84,7 @@ class ClientCredentials:
         try:
             trust = await asyncio.to_thread(ssl.create_default_context, cadata=self.ca_pem)
         except (ssl.SSLError, ValueError, TypeError):
-            raise TokenError(f"the CA for {self._endpoint} can't be read: set it to a certificate in PEM") from None
+            raise TokenError(f"the CA for {self._endpoint} can't be read: provide a PEM certificate") from None
         headers = {"Accept": "application/json", **headers}
         try:
             async with open_session(_REQUEST_SECONDS) as session:
@@ -91,7 +94,7 @@ class ClientCredentials:
         except HttpRequestError as error:
             why = str(error)
             if error.failure is HttpFailure.CERTIFICATE:
-                why = f"its certificate isn't trusted ({error}); name the CA of {urlsplit(self.url).hostname}"
+                why = f"its certificate isn't trusted ({error}); specify the CA of {urlsplit(self.url).hostname}"
             raise TokenError(f"{self._endpoint} can't be reached: {why}") from None
         except ResponseTooLargeError as error:
             if error.status == 200:
@@ -107,14 +110,17 @@ class ClientCredentials:
         code = answer.get("error")
         if not isinstance(code, str):
             if status == 401:
-                return f"answers with status 401: {_REMEDIES['invalid_client']}"
-            remedy = "Sluice retries" if status >= 500 or status == 429 else "check the URL"
-            return f"answers with status {status} and no token: {remedy}"
+                return f"returned status 401: {_REMEDIES['invalid_client']}"
+            remedy = "Sluice will retry" if status >= 500 or status == 429 else "check the URL"
+            return f"returned status {status} and no token: {remedy}"
         detail = f"{code}: {answer['error_description']}" if answer.get("error_description") else code
         # The ID too: it is the secret if somebody has swapped the two.
         secrets = [way(secret) for secret in (self.client_secret, self.client_id) for way in (str, quote, quote_plus)]
         detail = _quote_without(detail, [self._basic, *secrets])
-        return f"refuses with status {status} ({detail}): {_REMEDIES.get(code, 'check the client at the OAuth server')}"
+        return (
+            f"rejected the request with status {status} ({detail}): "
+            f"{_REMEDIES.get(code, 'check the client settings on the OAuth server')}"
+        )
 
 
 def _quote_without(text: str, secrets: Iterable[str]) -> str:
@@ -154,7 +160,9 @@ class AwsIam:
             async with asyncio.timeout(_AWS_SECONDS):
                 return await asyncio.to_thread(self._sign)
         except TimeoutError:
-            raise TokenError(f"AWS gave no credentials within {_AWS_SECONDS:g} s: check the way to its STS") from None
+            raise TokenError(
+                f"AWS didn't return credentials within {_AWS_SECONDS:g} s: check the network connection to AWS STS"
+            ) from None
 
     @cached_property
     def _session(self) -> Any:
@@ -182,7 +190,7 @@ class AwsIam:
             keys = found and found.get_frozen_credentials()
         except (BotoCoreError, ClientError, OSError) as error:
             why = _quote_without(str(error), ())
-            raise TokenError(f"AWS gives Sluice no credentials ({why}): check its IAM role") from None
+            raise TokenError(f"Sluice can't get credentials from AWS ({why}): check its IAM role") from None
         if not keys:
-            raise TokenError("Sluice finds no credentials of AWS: give it an IAM role, or an access key")
+            raise TokenError("Sluice found no AWS credentials: give it an IAM role, or an access key")
         return AwsKeys(keys.access_key, keys.secret_key, keys.token)

@@ -59,7 +59,9 @@ class Token:
         """
         match = _TOKEN.fullmatch(text.strip())
         if match is None or match[1].startswith(("{", '"')):
-            raise TokenError(f"{origin} is no token: it has to be one word, without quotes, JSON or line breaks")
+            raise TokenError(
+                f"{origin} isn't a valid token: it has to be a single word, without quotes, JSON or line breaks"
+            )
         ends = (expires, cls(match[1]).claims.get("exp"))
         known = [end for end in ends if isinstance(end, int | float) and 0 <= end < _LAST_SECOND]
         return cls(match[1], min(known, default=None))

@@ -109,7 +109,7 @@ def _read_provided_keys(key: tuple[str, str], files: tuple[tuple[str, str], ...]
             related += [issuer for issuer in issuers if issuer not in related]
         return ProvidedKeys(key_pem, public_key, [_facts(cert, related) for cert in related])
     except _UNREADABLE as error:
-        raise _UnreadableError(f"a certificate is malformed ({error}). Get a new one") from error
+        raise _UnreadableError(f"a certificate is malformed ({error}). Request a new certificate") from error
 
 
 @cache_recent(256)
@@ -144,17 +144,23 @@ def _key(name: str, text: str) -> tuple[str, str]:
     """A key as PKCS#8, and the digest of its public key."""
     blocks = _blocks(text, "PRIVATE KEY")
     if not blocks:
-        raise _UnreadableError(f"{name} has no private key in PEM. Provide text with a line BEGIN PRIVATE KEY")
+        raise _UnreadableError(
+            f"{name} doesn't contain a PEM private key. Provide a file with a BEGIN PRIVATE KEY line"
+        )
     if len(blocks) > 1:
-        raise _UnreadableError(f"{name} has several keys. Keep only the key of the certificate")
+        raise _UnreadableError(
+            f"{name} contains several private keys. Keep only the key that belongs to the certificate"
+        )
     label, body = blocks[0]
     if "ENCRYPTED" in label or "4,ENCRYPTED" in body:
-        raise _UnreadableError(f"{name} is encrypted. Provide it without a password, as openssl pkey writes it")
+        raise _UnreadableError(
+            f"{name} is encrypted. Provide the key without a password, for example by converting it with openssl pkey"
+        )
     try:
         key = serialization.load_pem_private_key(_tidy(label, body), password=None)
     except _UNREADABLE:
         raise _UnreadableError(
-            f"{name} is damaged, or of an unknown format. Provide the key as PKCS#8, PKCS#1 or SEC 1"
+            f"{name} is damaged, or in an unknown format. Provide the key as PKCS#8, PKCS#1 or SEC 1"
         ) from None
     return pki.key_pem_of(key), _digest(key.public_key())
 
@@ -162,8 +168,10 @@ def _key(name: str, text: str) -> tuple[str, str]:
 def _certificates(name: str, text: str) -> list[x509.Certificate]:
     blocks = _blocks(text, "CERTIFICATE")
     if not blocks and text.strip():
-        raise _UnreadableError(f"{name} has no certificate in PEM. Provide text with a line BEGIN CERTIFICATE")
-    damaged = _UnreadableError(f"{name} has a certificate that is damaged or cut off. Provide the whole file again")
+        raise _UnreadableError(
+            f"{name} doesn't contain a PEM certificate. Provide a file with a BEGIN CERTIFICATE line"
+        )
+    damaged = _UnreadableError(f"{name} contains a damaged or truncated certificate. Provide the complete file again")
     if len(blocks) < text.count("-----BEGIN CERTIFICATE"):
         raise damaged
     try:
@@ -238,7 +246,7 @@ def _weakness(certificate: x509.Certificate, *, is_root: bool) -> str:
         if key.key_size < _FEWEST_RSA_BITS:
             return f"an RSA key of {key.key_size} bits"
     elif not isinstance(key, ec.EllipticCurvePublicKey):
-        return "a key of another type than RSA or ECDSA"
+        return "a key that is neither RSA nor ECDSA"
     elif not isinstance(key.curve, _CURVES):
         return f"a key on the curve {key.curve.name}"
     return f"a signature with {name.upper()}" if not is_root and (name := _old_hash(certificate)) else ""

@@ -158,12 +158,12 @@ def server_defect(chain: CertificateChain, now: datetime) -> CertificateDefect |
     """The reason why clients would refuse this chain from a broker, whatever name they ask for."""
     if outside := sorted(name for name in chain.first.names if any(_forbids(ca, name) for ca in chain.certificates)):
         return CertificateDefect(
-            f"the name constraints of its CA don't allow {join_some(outside)}. Get a certificate of another CA"
+            f"the name constraints of its CA don't allow {join_some(outside)}. Request a certificate from another CA"
         )
     if not chain.first.signs_handshakes:
         return CertificateDefect(
-            f"{_label(chain.first)} lacks the key usage digitalSignature, so Java clients refuse it. Get one with "
-            "that usage"
+            f"{_label(chain.first)} doesn't have the key usage digitalSignature, so Java clients reject it. Request a "
+            "certificate with that usage"
         )
     return _chain_defect(chain, "server", now)
 
@@ -206,7 +206,7 @@ def short_ca_defect(chain: CertificateChain) -> CertificateDefect | None:
         return None
     return CertificateDefect(
         f"its CA {ending.subject} expires at {format_time(ending.not_after)}, before the certificate does "
-        f"({format_time(chain.first.not_after)}). Renew the CA, or get a certificate with a shorter duration"
+        f"({format_time(chain.first.not_after)}). Renew the CA, or request a certificate with a shorter duration"
     )
 
 
@@ -263,7 +263,8 @@ def _chain_defect(chain: CertificateChain, purpose: str, now: datetime, below: i
         if certificate.unknown_critical:
             return CertificateDefect(
                 f"{_label(certificate)} has the critical extension {certificate.unknown_critical[0]}, which clients "
-                "don't know and so refuse. Get a certificate in which it isn't marked as critical"
+                "don't recognize, so they reject the certificate. Request a certificate in which the extension isn't "
+                "marked as critical"
             )
     if not chain.root.is_root:
         return CertificateDefect(
@@ -272,11 +273,14 @@ def _chain_defect(chain: CertificateChain, purpose: str, now: datetime, below: i
         )
     for between, authority in enumerate(chain.certificates[1:], start=below):
         if not authority.signs:
-            return CertificateDefect(f"{_label(authority)} has signed it, but isn't a CA. Get a certificate of a CA")
+            return CertificateDefect(
+                f"{_label(authority)} was used as an issuer, but isn't a CA. Request a certificate that is signed "
+                "by a CA"
+            )
         if authority.most_below is not None and between > authority.most_below:
             return CertificateDefect(
-                f"the chain is longer than the path length of {authority.subject} allows. Get a certificate of a CA "
-                "that is nearer to the root"
+                f"the chain is longer than the path length of {authority.subject} allows. Request a certificate from "
+                "a CA that is closer to the root"
             )
     return None
 
@@ -285,19 +289,22 @@ def _certificate_defect(certificate: ParsedCertificate, purpose: str, now: datet
     called = _label(certificate)
     if certificate.weakness:
         return CertificateDefect(
-            f"{called} has {certificate.weakness}, which Kafka or its clients refuse. Get one with SHA-256, and RSA of "
-            "2048 bits or more, or ECDSA with P-256, P-384 or P-521"
+            f"{called} has {certificate.weakness}, which Kafka or its clients reject. Request a certificate with "
+            "SHA-256, and RSA of 2048 bits or more, or ECDSA with P-256, P-384 or P-521"
         )
     if not certificate.issuer:
-        return CertificateDefect(f"{called} has an empty issuer name, which Java refuses. Give its CA a subject")
+        return CertificateDefect(f"{called} has an empty issuer name, which Java rejects. Give its CA a subject")
     if now >= certificate.not_after:
         return CertificateDefect(f"{called} expired at {format_time(certificate.not_after)}. Renew it")
     if now < certificate.not_before:
         return CertificateDefect(
-            f"{called} isn't valid before {format_time(certificate.not_before)}. Sluice uses it then", transient=True
+            f"{called} isn't valid before {format_time(certificate.not_before)}. Sluice will use it from that time",
+            transient=True,
         )
     if purpose not in certificate.purposes:
-        return CertificateDefect(f"{called} lacks the extended key usage {purpose}Auth. Get one with that usage")
+        return CertificateDefect(
+            f"{called} doesn't have the extended key usage {purpose}Auth. Request a certificate with that usage"
+        )
     return None
 
 

@@ -184,10 +184,10 @@ async def test_a_failing_issuer_is_a_warning_until_the_token_expires_and_is_wait
     await put_login(here, clientSecret=SECRET)
     await reconcile_until_message(here, "1 broker")
     issuer.down = True
-    warning = await reconcile_until_message(here, "Its token can't be renewed")
+    warning = await reconcile_until_message(here, "token for this cluster can't be renewed")
     assert await here.condition(cluster_of(here)) == ("True", "Ready")
     failure = await reconcile_until_message(here, Reason.CLUSTER_NOT_READY)
-    assert f"{issuer.url}/token answers with status 503" in failure
+    assert f"{issuer.url}/token returned status 503" in failure
     issuer.down = False
     assert "renewed" not in await reconcile_until_message(here, "1 broker")
     assert not [one for one in ("mistyped", SECRET, *issuer.issued) if one in warning + failure + caplog.text]

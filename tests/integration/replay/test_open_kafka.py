@@ -178,7 +178,7 @@ async def test_a_user_whose_acls_are_the_first_ones_says_whom_they_lock_out(here
     await here.settle(key)
     (ready,) = [one for one in (await here.status(key))["conditions"] if one["type"] == "Ready"]
     assert ready["status"] == "True"
-    assert f"only this User has ACLs on Topic {orders}, so all other clients are refused there" in ready["message"]
+    assert f"only this User has ACLs on Topic {orders}, so all other clients are denied access" in ready["message"]
     await here.admin.create_acls([acl(orders, "shop")])
     await eventually(lambda: here.admin.describe_acls("User:shop", name=orders), "the broker knows the rule")
     await here.settle(key)

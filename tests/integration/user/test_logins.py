@@ -457,7 +457,7 @@ async def test_admission_records_who_asks(here: World, kubeconfig: Path, tmp_pat
             "set only keys.users",
         ),
         ("User", {"restartOnRotation": ["deploy/billing"]}, "use the form Deployment/NAME"),
-        ("User", {"passwordSecretRef": {"name": "vault", "key": "pw"}}, "needs authentication: SCRAM-SHA-512"),
+        ("User", {"passwordSecretRef": {"name": "vault", "key": "pw"}}, "requires authentication: SCRAM-SHA-512"),
         ("User", {"secretMountPath": "etc/kafka"}, "absolute path"),
         ("MessagingCluster", {"nodePools": [POOL], "keys": {"users": {"inMaintenanceWindows": True}}}, "for ever"),
         ("User", {"authentication": "External", "keys": {}}, "no credentials to rotate"),

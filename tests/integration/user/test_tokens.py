@@ -363,7 +363,7 @@ async def test_revoked_tokens_end_on_open_connections_and_newer_ones_work(
             await here.reconcile(key)
             await asyncio.wait([asking], timeout=0.1)
         assert (asking.result(), await connected.write()) == (0, DENIED)
-    assert "refuses its tokens from before" in capsys.readouterr().out
+    assert "tokens that were issued before" in capsys.readouterr().out
     newer = await token_of(here.kube, site.namespace, "leaky", site.audience)
     here.now += timedelta(minutes=1)
     assert not await reconcile_users(here, key)
@@ -477,9 +477,9 @@ async def test_specs_that_cannot_work_are_refused_with_the_remedy(site: Site, he
         ("MessagingCluster", without_keys, "add keys: {}"),
         ("MessagingCluster", site.spec(issuer="http://login.example.com"), "begins with https://"),
         ("MessagingCluster", site.spec(audience="a,b"), "without spaces or commas"),
-        ("User", {"authentication": "ServiceAccount"}, "serviceAccountName need each other"),
+        ("User", {"authentication": "ServiceAccount"}, "serviceAccountName have to be used together"),
         ("User", {"authentication": "ServiceAccount", "serviceAccountName": "other:a"}, "own namespace"),
-        ("User", {"subject": "a"}, "subject need each other"),
+        ("User", {"subject": "a"}, "subject have to be used together"),
     ):
         with pytest.raises(InvalidError, match=remedy):
             await here.apply(kind, "refused", spec)
@@ -513,7 +513,7 @@ async def test_only_a_listeners_coming_and_going_restarts_nodes(world: World, tm
         await apply_cluster(world, keys={}, listeners=listeners)
         await reconcile_until(issuer.key_id)
     world.restart_operator()
-    await reconcile_until("listener company keeps the keys that were read last")
+    await reconcile_until("listener company continues to use the last known keys")
     await settle_cluster(world)
     assert (world.nodes.revisions(), issuer.key_id in await keys()) == (revisions, True)
 

@@ -29,7 +29,7 @@ async def revoke(world: World) -> int:
 
 
 @pytest.mark.parametrize(
-    ("authentication", "told"), [("TLS", "has no spec.keys: set keys: {}"), ("External", "remove its spec.acls")]
+    ("authentication", "told"), [("TLS", "has no spec.keys. Add keys: {}"), ("External", "remove its spec.acls")]
 )
 async def test_what_cannot_be_revoked_is_not_asked_for(
     authentication: str, told: str, capsys: pytest.CaptureFixture[str]
@@ -48,7 +48,7 @@ def test_a_rotation_names_the_clients_of_the_former_login() -> None:
     clients = [{"address": address, "lastUsed": format_time(at)} for address, at in seen.items()]
     status = {"formerLogins": [{"name": "billing", "replacedAt": format_time(now), "clients": clients}]}
     told = describe_confirmed(parse({**world.get(USER_KEY), "status": status}), None, revoke=False)
-    assert told.endswith("\nThe former login billing was recently used by 10.0.0.7, 10.0.0.8.")
+    assert told.endswith("\nThe previous login billing was recently used by 10.0.0.7, 10.0.0.8.")
 
 
 async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytest.CaptureFixture[str]) -> None:
@@ -63,7 +63,7 @@ async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytes
 
 
 @pytest.mark.parametrize(
-    ("keys", "code", "told"), [(True, 0, "refuses its former credentials"), (False, 1, "no spec.keys")]
+    ("keys", "code", "told"), [(True, 0, "reject this User's previous credentials"), (False, 1, "no spec.keys")]
 )
 async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_user_was_revoked(
     keys: bool, code: int, told: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch

@@ -114,7 +114,7 @@ async def test_a_principal_with_a_name_outside_stays_and_a_new_one_is_not_create
     await world.settle(old)
     tenants(world, ns="ns.")
     await world.settle(old)
-    assert "a new User couldn't have this name" in world.message(old)
+    assert "a new User couldn't use this name" in world.message(old)
     await refused(world, world.put("User", "new", SCRAM))
     assert set(world.kafka.credentials) == {"old"}
 

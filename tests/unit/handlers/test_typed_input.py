@@ -112,7 +112,7 @@ def test_a_stored_duration_with_two_meanings_is_named_and_keeps_no_topic_from_it
     [
         ("Topic", {"replicas": 9}, "spec.replicas 9 is more than"),
         ("Topic", {"retention": {"class": "books"}}, "books"),
-        ("User", {"authentication": "External"}, "names a principal that exists elsewhere"),
+        ("User", {"authentication": "External"}, "refers to a principal that is managed outside Sluice"),
     ],
 )
 def test_an_object_whose_cluster_is_corrected_is_checked_there_like_a_new_one(simulation, kind, spec, words):

@@ -56,7 +56,7 @@ def test_a_token_expires_at_the_earliest_time_that_is_known(text, said, expires)
 
 @pytest.mark.parametrize("text", ["", '{"access_token":"hidden"}', '"hidden"', "hid\nden", "hid\x01den=1"])
 def test_text_that_is_no_token_is_refused_and_not_quoted(text):
-    with pytest.raises(TokenError, match="the file is no token") as refused:
+    with pytest.raises(TokenError, match="the file isn't a valid token") as refused:
         Token.parse(text, "the file")
     assert "hid" not in str(refused.value)
 
@@ -135,7 +135,7 @@ async def test_a_server_that_wants_the_secret_in_the_form_gets_it_there():
         (503, [SECRET], "status 503 and no token: Sluice retries"),
         (200, {"id_token": "hidden"}, "status 200 and no token"),
         (200, {"access_token": "hidden" * 100_000}, "more than 256 KiB"),
-        (200, {"access_token": build_jwt(exp=1)}, "check both clocks"),
+        (200, {"access_token": build_jwt(exp=1)}, "check the clocks of both"),
     ],
     ids=["secret", "scope", "redirection", "outage", "other token", "huge", "expired"],
 )

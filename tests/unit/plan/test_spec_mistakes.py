@@ -187,7 +187,7 @@ def test_a_class_in_minutes_or_with_a_floor_in_years_gets_a_warning_once() -> No
         (make_body("User", authentication="TLS", listener="outsde"), "The cluster's listeners with TLS: outside"),
         (make_body("User", authentication="SCRAM-SHA-512", listener="outside"), "with SCRAM-SHA-512: none"),
         (make_body("ConsumerGroup", topics=["a"], deadLetters={"topic": "a"}), "is also in spec.topics"),
-        (make_user("10.0.0.0/8"), "in a Kafka before 4.4"),
+        (make_user("10.0.0.0/8"), "in Kafka versions before 4.4"),
     ],
 )
 def test_a_reference_that_cannot_work_is_refused_unless_it_was_stored(body: dict[str, Any], advice: str) -> None:

@@ -119,7 +119,7 @@ def test_a_principal_without_a_user_stays_named_and_measured_when_the_operator_r
     with story("keys", WITH_KEYS) as simulation:
         simulation.kubernetes.delete(*USERS["shop"], force=True)
         simulation.faults.skip(time="15m")
-        assert "without a User for shop.app" in simulation.get_condition(CLUSTER)["message"]
+        assert "ACLs for shop.app, but no User" in simulation.get_condition(CLUSTER)["message"]
         restart = simulation.now
         simulation.start_operator()
         simulation.wait(38)

@@ -36,7 +36,7 @@ def test_a_slowed_user_that_is_newer_than_the_backup_has_its_limit_until_its_pri
         simulation.gitops.restore(statuses=False)
         simulation.gitops.apply_again(target="User/billing/tracker")
         message = simulation.get_condition(TRACKER)["message"]
-        assert "Only Users in namespace kafka can take a principal over" in message
+        assert "Only Users in namespace kafka can take over a principal" in message
         assert "adoptExisting" not in message
         assert "producer_byte_rate" in simulation.kafka.quotas[TRACKER.name]
 

@@ -61,7 +61,7 @@ def test_with_an_opaque_token_the_cluster_asks_for_sluices_name_and_then_refuses
         key = Key("User", CLUSTER.namespace, "robot")
         simulation.apply(*key, {"clusterRef": CLUSTER_REF, "authentication": "External", "adoptExisting": True})
         simulation.wait(2)
-        assert "robot is the name by which Sluice itself logs in" in simulation.get_condition(key)["message"]
+        assert "robot is the user name with which Sluice itself logs in" in simulation.get_condition(key)["message"]
 
 
 def test_a_replay_gets_another_token_after_a_new_signing_key_though_the_clusters_connection_still_works():

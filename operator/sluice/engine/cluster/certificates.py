@@ -164,9 +164,9 @@ class ClusterCertificates:
         if self._objects.get("Secret", name) is None and self._objects.get("Secret", certificates_name) is not None:
             raise UserError(
                 Reason.IDENTITY_MISMATCH,
-                f"Secret {name} with the CA that nodes and clients trust is missing: restore it from a backup. Until"
-                " then nothing is changed, because clients wouldn't trust a new CA. To get a new CA anyway, delete "
-                f"Secret {certificates_name} too",
+                f"Secret {name}, which contains the CA that nodes and clients trust, is missing: restore it from a "
+                "backup. Until then Sluice changes nothing, because clients wouldn't trust a new CA. To get a new CA "
+                f"anyway, delete Secret {certificates_name} too",
             )
 
     async def _authority(self, name: str, common_name: str, copy: KeyPair | None = None) -> KeyPair:
@@ -174,9 +174,7 @@ class ClusterCertificates:
         body = self._objects.get("Secret", name)
         if body is None:
             if copy is not None:
-                message = (
-                    f"Secret {name} was missing: Sluice has created it again, with the same CA for Users' certificates"
-                )
+                message = f"Secret {name} was missing, so Sluice recreated it with the same CA for Users' certificates"
                 self._context.events.publish(self._cluster, "Warning", Reason.IDENTITY_MISMATCH, message)
             pair = copy or pki.make_authority(common_name, self._context.clock())
             data = {"ca.crt": pair.cert_pem, "ca.key": pair.key_pem}

@@ -146,7 +146,9 @@ class TokenKeys:
         try:
             return ssl.create_default_context(cadata=pem)
         except (ssl.SSLError, ValueError, TypeError) as error:
-            raise UnusableError(f"{reference.key} of Secret {reference.name} has no certificate in PEM") from error
+            raise UnusableError(
+                f"{reference.key} in Secret {reference.name} doesn't contain a PEM certificate"
+            ) from error
 
 
 def read_token_keys(objects: ClusterObjects) -> Mapping[str, str]:
@@ -158,7 +160,7 @@ async def _fetch_page(session: aiohttp.ClientSession, url: str, read: Callable[[
     try:
         status, answer = await fetch_page(session, url, (), environment=os.environ)
         if status != 200:
-            raise UnusableError(f"it answers with status {status}")
+            raise UnusableError(f"the server returned status {status}")
         return read(answer)
     except (FetchError, UnusableError) as error:
         raise UnusableError(f"{url}: {error}") from error

@@ -94,7 +94,9 @@ class TokenLogins:
         token = self._tokens.get(key)
         if token is None or token.failure is None:
             return []
-        return [f"Its token can't be renewed, and expires at {token.latest.expiry}: {token.failure}"]
+        return [
+            f"Sluice's token for this cluster can't be renewed, and expires at {token.latest.expiry}: {token.failure}"
+        ]
 
     def forget(self, key: Key) -> None:
         """Stop renewing a cluster's token."""
@@ -114,7 +116,7 @@ class TokenLogins:
             )
         token = Token.parse(text, origin)
         if token.expired:
-            raise TokenError(f"{origin} expired at {token.expiry}: put a new one there")
+            raise TokenError(f"{origin} expired at {token.expiry}: write a new token to the Secret")
         return token
 
     async def _read_values(
@@ -131,7 +133,7 @@ class TokenLogins:
         if (trust := endpoint.ca_secret_ref) is not None:
             ca = only_certificates((await self._read_secret(cluster, trust.name, trust.key))[trust.key])
             if not ca:
-                raise TokenError(f"Secret {trust.name} has no CA certificate in PEM")
+                raise TokenError(f"Secret {trust.name} doesn't contain a PEM CA certificate")
         return ClientCredentials(
             endpoint.token_url, client["clientId"], client["clientSecret"], endpoint.scope, endpoint.audience, ca
         )
@@ -142,7 +144,8 @@ class TokenLogins:
         region = login.region or find_region(servers)
         if region is None:
             raise TokenError(
-                "its brokers' addresses don't name one AWS region: set spec.external.authentication.region"
+                "the AWS region can't be determined from the brokers' addresses: set "
+                "spec.external.authentication.region"
             )
         if login.secret_name is not None:
             key_id, secret, session = "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"
@@ -151,8 +154,8 @@ class TokenLogins:
         # Whoever writes the spec chooses the server that gets the token, and can show it to any MSK of the region.
         if cluster.namespace not in self._cloud_namespaces:
             raise TokenError(
-                f"clusters in namespace {cluster.namespace} may not use the operator's AWS identity. Add the namespace"
-                " to the chart's value cloudIdentity.namespaces, or set spec.external.authentication.secretName to a"
-                " Secret with an access key"
+                f"clusters in namespace {cluster.namespace} may not use the operator's AWS identity. Add the "
+                "namespace to the chart value cloudIdentity.namespaces, or set "
+                "spec.external.authentication.secretName to a Secret with an access key"
             )
         return AwsIam(region)

@@ -152,8 +152,8 @@ class AccessRemoval:
         await conditions.write_fields(self._context, user, {"tokens": None})
         self._warn(
             user,
-            f"{cluster.key} no longer gives the subject {claim.subject} to this namespace: its tokens are no longer"
-            " accepted",
+            f"{cluster.key} no longer allows this namespace to use the subject {claim.subject}, so tokens with that "
+            "subject are no longer accepted",
         )
 
     async def _narrow_rights(
@@ -172,8 +172,8 @@ class AccessRemoval:
             await apply_acl_changes(admin, changes)
             self._warn(
                 user,
-                f"{principal(user_name(user))} has lost its rights on names that spec.tenants of {cluster.key} doesn't"
-                f" give to namespace {user.namespace}",
+                f"Sluice removed the access of {principal(user_name(user))} to names that namespace {user.namespace} "
+                f"may not use according to spec.tenants of {cluster.key}",
             )
 
     def _warn(self, user: User, message: str) -> None:
@@ -191,7 +191,7 @@ def _retry_with(error: Exception, before: Outcome | Exception) -> Exception:
         return before
     if not isinstance(error, (KafkaError, WaitingError)):
         return error
-    message = f"this User may still have access that it should lose, and Sluice tries again: {error.message}"
+    message = f"this User may still have access that should have been removed. Sluice will retry: {error.message}"
     if isinstance(before, UserError):
         return UserError(before.reason, f"{before.message}. Also, {message}", AGAIN_SECONDS)
     return WaitingError(Reason.KAFKA_UNREACHABLE, message, AGAIN_SECONDS)
@@ -252,7 +252,7 @@ async def confirm_refusal(context: Context, key: Key, namespaces: Iterable[str])
         except InvalidSpecError:
             raise ChangedError(str(key)) from None
         if cluster.unknown:
-            why = f"{key} has fields that this release of Sluice doesn't know ({', '.join(cluster.unknown)})"
+            why = f"{key} has fields that this release of Sluice doesn't recognize ({', '.join(cluster.unknown)})"
             raise WaitingError(Reason.CLUSTER_REFUSES_NAMESPACE, why)
         if not any(allows_namespace(cluster, namespace) for namespace in namespaces):
             return
@@ -264,8 +264,8 @@ async def _withdraw(context: Context, cluster: Cluster, admin: KafkaAdmin, user:
     secrets = await secrets_of(context, user)
     if await delete_principal(context, cluster, admin, user, observed, secrets):
         message = (
-            f"{principal(user_name(user))} has lost its ACLs, passwords and quotas in Kafka, since {cluster.key} no"
-            f" longer allows objects of namespace {user.namespace}"
+            f"Sluice removed the ACLs, passwords and quotas of {principal(user_name(user))} from Kafka, because "
+            f"{cluster.key} no longer allows objects from namespace {user.namespace}"
         )
         logger.warning("%s: %s", user.key, message)
         context.events.publish(user, "Warning", Reason.CLUSTER_REFUSES_NAMESPACE, message)
@@ -285,6 +285,6 @@ def _describe_withdrawal(cluster: Key, user: User) -> WaitingError:
 
 def _describe_failed_withdrawal(cluster: Key, user: User, why: KafkaError | WaitingError) -> WaitingError:
     error = ClusterRefusesNamespaceError(cluster.namespace, cluster.name, user.namespace)
-    error.message += f". This User still has its rights in Kafka, and Sluice tries again to remove them: {why.message}"
+    error.message += f". This User still has access to Kafka, and Sluice will try again to remove it: {why.message}"
     error.retry_after = why.retry_after if isinstance(why, ChangedError) else AGAIN_SECONDS
     return error

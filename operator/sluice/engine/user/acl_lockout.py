@@ -109,9 +109,9 @@ class OpenAccess:
             self._answers[cluster] = self._context.clock(), error is None
             return error is None
         raise KafkaUnreachableError(
-            f"no ACLs were created for {principal(login.username or '')}. If this Kafka has {SETTING}=true, they would"
-            f" lock all other clients out of {list_resources(wanted)}. To find out, Sluice has to log in as this user,"
-            f" which failed ({error.message}). Make sure that users can log in by {login.sasl_mechanism} at"
-            f" {', '.join(login.bootstrap_servers)}",
+            f"no ACLs were created for {principal(login.username or '')}. If this Kafka cluster has {SETTING}=true, "
+            f"the ACLs would lock all other clients out of {list_resources(wanted)}. To check that setting, Sluice "
+            f"has to log in as this user, but the login failed ({error.message}). Make sure that users can log in "
+            f"with {login.sasl_mechanism} at {', '.join(login.bootstrap_servers)}",
             code=error.code,
         ) from error

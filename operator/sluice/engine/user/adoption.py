@@ -61,9 +61,9 @@ async def find_origin(work: UserWork) -> None:
     if found and (consent := missing_consent(user, cluster_id, work.secret.cluster_id)):
         raise UserError(
             Reason.CONFLICT,
-            f"{principal(user_name(user))} has {' and '.join(observed.traces)} in Kafka that Sluice didn't make, so"
-            " somebody else may be using it: make a User with another userName, or"
-            f" {advise_on_conflict(user, cluster, consent)}",
+            f"{principal(user_name(user))} has {' and '.join(observed.traces)} in Kafka that Sluice didn't create, so "
+            "somebody else may be using this principal. Create a User with another userName, or "
+            f"{advise_on_conflict(user, cluster, consent)}",
         )
     work.origin = recorded_origin(user, cluster, cluster_id, found=found)
 

@@ -122,7 +122,7 @@ class UserThrottle:
     def _report_release(self, user: User) -> None:
         if user.status.slowed is not None:
             self._context.metrics.replace(user.key, self._context.metrics.user_slowed, {})
-            message = "backpressure has ended: this User has its own quotas again"
+            message = "backpressure has ended, and this User's normal quotas apply again"
             self._context.events.publish(user, "Normal", Reason.RELEASED, message)
 
     async def finish(self, results: Results) -> Results:

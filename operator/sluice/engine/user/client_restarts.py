@@ -97,7 +97,7 @@ async def _restart(context: Context, user: User, due: Restart, contents: SecretC
     except (ForbiddenError, InvalidError) as error:
         return client_restarts.mark_restart_refused(due, str(error)[:500])
     why = "the credentials or trusted CAs in the User's Secret have changed"
-    context.events.publish(user, "Normal", _EVENT, f"Sluice restarts {due.workload}: {why}")
+    context.events.publish(user, "Normal", _EVENT, f"Sluice is restarting {due.workload}, because {why}")
     return client_restarts.mark_restart_begun(due, parse_workload(body, user.name), contents, now)
 
 

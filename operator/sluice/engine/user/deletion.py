@@ -76,7 +76,9 @@ async def _undo_user(context: Context, cluster: Cluster, admin: KafkaAdmin, user
     adopted = user.spec.adopt_existing if origin is None else origin is UserOrigin.ADOPTED
     if adopted and user.spec.authentication is AuthenticationType.EXTERNAL:
         await restore_quota(cluster, admin, user)
-        _warn_of_kept(context, user, observed, "since this User had taken it over and clients still log in as it")
+        _warn_of_kept(
+            context, user, observed, "because this User had adopted an existing principal that clients still use"
+        )
     else:
         await delete_principal(context, cluster, admin, user, observed, secrets)
     for secret in secrets:
@@ -105,14 +107,14 @@ async def delete_principal(
     if any(is_login_of(name, own) for own in own_names(admin.settings)):
         return False
     if (other := _find_other_owner(context, cluster.key, cluster_id, user)) is not None:
-        logger.info("%s: %s keeps everything in Kafka, since %s has it by now", user.key, principal(name), other)
+        logger.info("%s: %s isn't removed from Kafka, because %s now manages it", user.key, principal(name), other)
         return False
     if not allows_namespace(cluster, user.namespace) and user.status.user_name != name:
         return False  # anybody in that namespace could have written the Secret, so it proves nothing
     proofs = [secret for secret in secrets if secret.origin.user_name not in observed.lookalikes]
     if not await is_created_by_sluice(context, cluster, user, proofs, cluster_id):
         _warn_of_kept(
-            context, user, observed, "since neither status nor Secret of this User show that Sluice created them"
+            context, user, observed, "because neither this User's status nor its Secret shows that Sluice created them"
         )
         return False
     if user.spec.authentication is AuthenticationType.EXTERNAL:
@@ -124,7 +126,7 @@ async def delete_principal(
     if late := await explain_late_rights(admin, user, observed, settled=False):
         raise WaitingError(Reason.KAFKA_UNREACHABLE, late)
     if observed.quotas_unread is not None and user.spec.quotas is not None:
-        message = f"{principal(name)} may keep its quotas in Kafka: {observed.quotas_unread}"
+        message = f"{principal(name)} may still have quotas in Kafka: {observed.quotas_unread}"
         context.events.publish(user, "Warning", "PrincipalKept", message)
     return True
 

@@ -83,7 +83,7 @@ class UserPrincipals(RotatingCredentials):
             await self._insist_on_no_change(found, None if waits else replacement, verdicts)
         verdicts, self._audit_error = await self._end_former(verdicts)
         if can_wait and waits is None and verdicts:
-            waits = "a further rotation has to end the former principal first"
+            waits = "the previous principal has to be removed first"
         staying_names = [verdict.login.name for verdict in verdicts]
         if issued is not None and (replacement is None or waits):
             await self._remove_left_over({issued.login, *valid})
@@ -106,7 +106,7 @@ class UserPrincipals(RotatingCredentials):
             if audit_error is None:
                 await self._mark_audited()
         rotate_at = rotation.rotation_time(user, cluster, issued.since, now)
-        work.notes += [f"the rotation waits: {waits}" if waits else "", *(verdict.note for verdict in verdicts)]
+        work.notes += [f"the rotation is postponed: {waits}" if waits else "", *(verdict.note for verdict in verdicts)]
         work.notes += [
             own_password.warn_of_name(user, issued.login),
             external_rotation.describe_lookalikes(self.observed),
@@ -151,11 +151,11 @@ class UserPrincipals(RotatingCredentials):
         self, found: FoundCredentials, replacement: LoginReplacement | None, verdicts: Sequence[PrincipalVerdict]
     ) -> None:
         """On a read-only cluster, raise a `WaitingError` that lists the pending changes, if there are any."""
-        changes = [f"end the principal {verdict.login.name}" for verdict in verdicts if verdict.ends]
+        changes = [f"remove the principal {verdict.login.name}" for verdict in verdicts if verdict.ends]
         if replacement is not None or found.issued is None:
             revoking = replacement is not None and replacement.cause is Cause.REVOCATION
             changes += ["revoke all principals of this User"] if revoking else []
-            changes.append("create a principal with a new password (SCRAM-SHA-512), and with this User's rights")
+            changes.append("create a principal with a new password (SCRAM-SHA-512) and this User's ACLs")
         else:
             login = found.issued.login
             changes += [f"remove what is left of {name}" for name in self._list_left_over({login, *found.listed})]
@@ -241,7 +241,11 @@ class UserPrincipals(RotatingCredentials):
         if self._lacks_password(former):
             return
         if (why := await explain_unequal_rights(self.context, self.cluster, former, new)) is not None:
-            raise WaitingError(Reason.RIGHTS_DIFFER, f"the Secret isn't rotated: {why}", _AGAIN.total_seconds())
+            raise WaitingError(
+                Reason.RIGHTS_DIFFER,
+                f"Sluice hasn't rotated the credentials in the Secret: {why}",
+                _AGAIN.total_seconds(),
+            )
 
     async def _end_replaced(self, names: Sequence[str], replacement: LoginReplacement) -> None:
         existing = self.work.scan.existing.acls
@@ -277,12 +281,12 @@ class UserPrincipals(RotatingCredentials):
             return not quotas or quotas.items() <= (await admin.describe_user_quotas([login])).get(login, {}).items()
 
         if behind := await self.work.scan.brokers.wait_for_all(has_caught_up):
-            brokers = name_items("broker", [str(broker) for broker in behind], "don't")
-            risk = ", and may still accept the former principals" if ended else ""
+            brokers = name_items("broker", [str(broker) for broker in behind], "have")
+            risk = ", and may still accept the previous principals" if ended else ""
             raise WaitingError(
                 Reason.PROGRESSING,
-                f"{brokers} confirm the password, ACLs and quotas of the new principal {login} yet{risk}. The Secret"
-                " gets it when all brokers that serve have confirmed them",
+                f"{brokers} not yet confirmed the password, ACLs and quotas of the new principal {login}{risk}. "
+                "Sluice updates the Secret when all running brokers have confirmed them",
                 retry_after=2.0,
             )
 
@@ -335,9 +339,9 @@ async def explain_unequal_rights(
     if not lost:
         return None
     return (
-        f"{principal(former.user_name)} may {' and '.join(lost)}, and the new principal {principal(new.user_name)} may"
-        " not. These rights come from super.users or another authorizer: give them to the new principal too, or put"
-        " them into spec.acls"
+        f"{principal(former.user_name)} may {' and '.join(lost)}, but the new principal {principal(new.user_name)} "
+        "may not. These permissions come from super.users or another authorizer. Grant them to the new principal "
+        "too, or add them to spec.acls"
     )
 
 

@@ -48,7 +48,9 @@ class FixedCredentials(CredentialsStrategy):
         known = self.work.ours and SCRAM in observed.scram and secret.kafka_has_password(self.access, self.cluster_id)
         if known and not is_set_by_sluice(name, observed.scram):
             known = False
-            logger.warning("%s: somebody has changed the password in Kafka: it is set to that of the Secret", user.key)
+            logger.warning(
+                "%s: the password was changed in Kafka, so Sluice resets it to the password in the Secret", user.key
+            )
         sets_password = bool(self.access.password) and not known
         unwanted = set() if external else observed.scram.keys() - scram_mechanisms(user.spec)
         if is_read_only(self.cluster) and (
@@ -79,7 +81,7 @@ class FixedCredentials(CredentialsStrategy):
         self.work.notes += [
             await self._warn_of_lockout(self._acls),
             *find_acl_problems(user, cluster),
-            f"this User stays, but a new one would be refused: {why}" if why else "",
+            f"this User keeps working, but a new User with the same spec would be rejected: {why}" if why else "",
             warn_of_unread_passwords(user, observed, self.work.origin),
             changes.warn_of_unread_quotas(observed),
             warn_of_other_listener(user, cluster),
@@ -99,7 +101,10 @@ class FixedCredentials(CredentialsStrategy):
         cluster, name, login = self.cluster, user_name(self.user), self.secret.origin.user_name
         stays = self.secret.origin.cluster_id == self.cluster_id or cluster.spec.keys is not None
         if stays and login != name and is_login_of(name, login):
-            why = f"this User has the login {login}, which needs nodes that Sluice runs with spec.keys"
+            why = f"this User uses the login {login}, which works only in a cluster that Sluice runs with spec.keys"
             if cluster.spec.external is not None:
-                why = f"this User has the principal {login} from a rotation, which needs spec.keys: set keys: {{}}"
+                why = (
+                    f"this User uses the principal {login} from a rotation, which requires spec.keys. Set keys: "
+                    f"{{}} in the MessagingCluster"
+                )
             raise ClusterNotReadyError(cluster.namespace, cluster.name, why)

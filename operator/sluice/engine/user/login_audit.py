@@ -55,7 +55,9 @@ async def audit_password(
 ) -> None:
     """Write to the audit log that Kafka is about to get a password which Sluice didn't generate."""
     source = user.spec.password_secret_ref or secret
-    message = f"the login {login} gets the password that somebody has written into Secret {source.name}"
+    message = (
+        f"Sluice is setting the password of login {login} to the password that was written into Secret {source.name}"
+    )
     record = _make_entry(user, AuditFact.PASSWORD_CHANGED, context.clock(), login, message, None)
     record = replace(record, distinct=(secret.body or {})["metadata"]["resourceVersion"])
     await context.audit.try_write([(user, record)], cluster, admin)
@@ -73,7 +75,7 @@ async def _write(
         async with asyncio.timeout(_SECONDS):
             await context.audit.write(user, cluster, admin, records)
     except (KafkaError, TimeoutError) as error:
-        return str(error) or f"no answer within {_SECONDS:g} s"
+        return str(error) or f"no response within {_SECONDS:g} s"
     for record, warning in zip(records, urgent, strict=True):
         context.events.publish(user, "Warning" if warning else "Normal", record.fact.value, record.detail["message"])
     return None
@@ -84,16 +86,16 @@ def _entry_for_act(user: User, act: RotationAct, *, issued: bool = True) -> Audi
     if act.cause is Cause.REVOCATION and user.spec.authentication.by_token:
         fact, what = AuditFact.LOGINS_REVOKED, f"all tokens and logins of {whose} were revoked{requested_by}"
     elif act.cause is Cause.REVOCATION:
-        successor = f", and it got the login {act.login}" if issued else ""
+        successor = f", and Sluice issued the new login {act.login}" if issued else ""
         fact, what = AuditFact.LOGINS_REVOKED, f"all logins of {whose} were revoked{requested_by}{successor}"
     else:
-        fact, what = AuditFact.LOGIN_ROTATED, f"{whose} got the login {act.login}{requested_by}"
+        fact, what = AuditFact.LOGIN_ROTATED, f"{whose} received the new login {act.login}{requested_by}"
     return _make_entry(user, fact, act.at, act.login, f"{what}: {act.why}", act.by)
 
 
 def _entry_for_end(user: User, verdict: LoginVerdict, now: datetime) -> AuditEntry:
     login = verdict.login.name
-    message = f"the former login {login} of {principal(user_name(user))} has ended: {verdict.ends}"
+    message = f"the previous login {login} of {principal(user_name(user))} is no longer valid: {verdict.ends}"
     return _make_entry(user, AuditFact.LOGIN_ENDED, now, login, message, None)
 
 

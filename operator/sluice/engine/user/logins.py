@@ -152,12 +152,12 @@ class RotatingCredentials(CredentialsStrategy):
         if user.spec.authentication is AuthenticationType.TLS:
             certificate = await certificate_of(self.context, self.cluster, self.secret)
             if flaw := why_renew(certificate, issued.login, (), now):
-                why = f"a new certificate was needed, as {flaw}"
+                why = f"a new certificate was needed, because {flaw}"
                 own = certificate is not None and certificate.common_name == issued.login
                 return LoginReplacement(Cause.ROTATION, why) if own else rotation.plan_repair(user, why)
         elif user.spec.authentication.by_token:
             if self.secret.data.keys() & {"password", "user.crt"}:
-                return rotation.plan_repair(user, "it logs in with tokens now")
+                return rotation.plan_repair(user, "the User now logs in with tokens")
         elif not self.secret.data.get("password"):
             return rotation.plan_repair(user, "the Secret had no password")
         due = rotation.rotation_time(user, self.cluster, issued.since, now)
@@ -233,8 +233,8 @@ class RotatingCredentials(CredentialsStrategy):
             **fields,
         )
         if audit_error is not None:
-            waits = f"no former {self._noun} ends until then"
-            self.work.notes.append(f"Sluice can't write to the audit log, and retries; {waits}: {audit_error}")
+            waits = f"until it succeeds, each previous {self._noun} remains valid"
+            self.work.notes.append(f"Sluice can't write to the audit log, and will retry; {waits}: {audit_error}")
             self.work.check_times.append(self.context.clock() + self._audit_retry)
 
 
@@ -348,11 +348,11 @@ class UserLogins(RotatingCredentials):
         if behind := await self.work.scan.brokers.wait_for_login(
             user_name(self.user), login, alone=alone, password=password
         ):
-            brokers = name_items("broker", [str(broker) for broker in behind], "don't")
+            brokers = name_items("broker", [str(broker) for broker in behind], "have")
             risk = ", and may still accept the revoked credentials" if replacement.cause is Cause.REVOCATION else ""
             raise WaitingError(
                 Reason.PROGRESSING,
-                f"{brokers} confirm the new login {login} yet{risk}. The Secret gets it when all brokers that serve"
-                " have confirmed it",
+                f"{brokers} not yet confirmed the new login {login}{risk}. Sluice updates the Secret when all running "
+                "brokers have confirmed the login",
                 retry_after=1.0,
             )

@@ -62,7 +62,7 @@ class OrphanedAccess:
                 if cluster.status.logins:
                     await self._take_subjects(cluster, admin)
             except (KafkaRefusedError, KubeError) as error:
-                self._warn(cluster, f"Sluice can't remove what deleted Users have left, and tries again: {error}")
+                self._warn(cluster, f"Sluice can't clean up after deleted Users, and will retry: {error}")
             self._next_check[cluster.key] = now + _EVERY
         return self.recall_notes(cluster)
 
@@ -100,8 +100,9 @@ class OrphanedAccess:
                 if taken:
                     self._warn(
                         cluster,
-                        f"{principal(user_name(user))} has lost its ACLs, passwords and quotas, and its Secret"
-                        f" {secret.name} was deleted: {user.key} was deleted while this cluster was gone",
+                        f"Sluice removed the ACLs, passwords and quotas of {principal(user_name(user))} and deleted "
+                        f"its Secret {secret.name}, because {user.key} was deleted while this MessagingCluster didn't "
+                        "exist",
                     )
 
     async def _take_subjects(self, cluster: Cluster, admin: KafkaAdmin) -> None:
@@ -113,7 +114,11 @@ class OrphanedAccess:
             ending = [subject for subject in subjects if await self._has_to_end(cluster, subject, named=name in before)]
             if ending and name not in self._list_claimed(cluster):
                 await release_subjects(admin, name, ending)
-                self._warn(cluster, f"tokens no longer log in as {principal(name)}, because it has no User")
+                self._warn(
+                    cluster,
+                    f"clients can no longer log in as {principal(name)} with tokens, because no User object "
+                    "manages this principal",
+                )
         if left.keys() - set(before):
             self._warn(cluster, orphans.describe_orphans(left, cluster))
         self._orphans[cluster.key] = left.keys()

@@ -73,7 +73,7 @@ async def _take_unlisted_rights(work: UserWork) -> None:
         if rights.create or rights.delete:
             await read_fresh(work.context, user)
             await apply_acl_changes(work.scan.admin, rights)
-            logger.info("%s: %s has lost rights that the spec no longer gives", user.key, principal(login))
+            logger.info("%s: removed access of %s that the spec no longer grants", user.key, principal(login))
 
 
 async def _accept_password(work: UserWork, source: SecretKeyReference) -> OwnPassword:
@@ -133,8 +133,8 @@ async def _write_records(
         if not error.may_last:
             raise
         message = (
-            "only this User's status records its revoked passwords, so they may become valid again if the User is"
-            f" deleted or restored from a backup: {error.message}"
+            "the revoked passwords are recorded only in this User's status and not in Kafka, so they may become "
+            f"valid again if the User is deleted or restored from a backup: {error.message}"
         )
         context.events.publish(user, "Warning", Reason.PASSWORD_REVOKED, message)
 
@@ -149,17 +149,19 @@ async def _read_password(context: Context, user: User, source: SecretKeyReferenc
     if source.name == secret_name(user):
         raise UserError(
             Reason.INVALID_SPEC,
-            f"spec.passwordSecretRef names Secret {source.name}, which Sluice writes for this User: set another"
-            " spec.secretName",
+            f"spec.passwordSecretRef refers to Secret {source.name}, which Sluice writes for this User: set another "
+            "spec.secretName",
         )
     body = await context.kube.get("v1", "Secret", user.namespace, source.name)
     if body is None:
         raise _wait_for_password(user, f"Secret {source.name} doesn't exist in this namespace: create it")
     if user_of(body) or (body["metadata"].get("labels") or {}).get(labels.MANAGED_BY) == "sluice":
-        message = f"spec.passwordSecretRef names Secret {source.name}, which Sluice writes: name a Secret of your own"
+        message = (
+            f"spec.passwordSecretRef refers to Secret {source.name}, which Sluice manages: use a Secret of your own"
+        )
         raise UserError(Reason.INVALID_SPEC, message, REREAD_SECONDS)
     if source.key not in (data := body.get("data") or {}):
-        raise _wait_for_password(user, f"Secret {source.name} has no key {source.key}: add it, or name another key")
+        raise _wait_for_password(user, f"Secret {source.name} has no key {source.key}: add it, or specify another key")
     value = base64.b64decode(data[source.key] or "")
     if (flaw := own_password.find_password_flaw(value)) is not None:
         raise _wait_for_password(user, f"{own_password.describe_source(user)} {flaw}")
@@ -168,12 +170,12 @@ async def _read_password(context: Context, user: User, source: SecretKeyReferenc
 
 def _wait_for_password(user: User, why: str) -> WaitingError:
     stays = (
-        ". Until then, Sluice only takes rights away from this User, and other changes wait"
+        ". Until then, Sluice applies only changes that reduce this User's access, and all other changes wait"
         if user.status.user_name
         else ""
     )
     return WaitingError(
         Reason.PASSWORD_MISSING,
-        f"spec.passwordSecretRef has no password. {why[0].upper()}{why[1:]}{stays}",
+        f"Sluice can't read a password from spec.passwordSecretRef. {why[0].upper()}{why[1:]}{stays}",
         REREAD_SECONDS,
     )

@@ -127,10 +127,11 @@ class PasswordTrials:
             trial.task = asyncio.create_task(attempt, name=f"password of {user.key}")
         if not is_refused:
             return
-        then = "have Kafka get this password again" if secret.own_password else "get a new password"
+        then = "have Sluice set this password in Kafka again" if secret.own_password else "get a new password"
         work.password_refusal = (
-            f"Kafka refuses the password in Secret {secret.name}, as it does if the Secret is from a backup and the"
-            f" password was changed later. Restore the Secret's latest version, or delete the Secret to {then}"
+            f"Kafka refuses the password in Secret {secret.name}. This can happen if the Secret was restored from a "
+            "backup and the password was changed after that backup. Restore the Secret's latest version, or delete "
+            f"the Secret to {then}"
         )
 
     async def _try_password(
@@ -143,7 +144,7 @@ class PasswordTrials:
             async with self._turns.setdefault(cluster.key, asyncio.Lock()):
                 trial.works = await accepts_password(self._context, cluster, secret)
         except (KafkaError, KubeError, UserError, WaitingError) as error:
-            logger.info("%s: its password is tried at the next look: %s", key, error)
+            logger.info("%s: its password will be tested at the next reconciliation: %s", key, error)
         else:
             if was_refused or not trial.works:
                 self._context.enqueue(key)

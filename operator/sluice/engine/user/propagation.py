@@ -51,7 +51,9 @@ class AclPropagation:
                     nodes = await self._admin.broker_ids()
                     await asyncio.gather(*(self._wait_for_broker(last, node) for node in nodes))
             except (TimeoutError, KafkaError) as error:
-                logger.info("some brokers may not know the rights of %s yet: %s", last.principal, error or "no answer")
+                logger.info(
+                    "some brokers may not have received the ACLs of %s yet: %s", last.principal, error or "no answer"
+                )
             self._confirmed = number
 
     async def _wait_for_broker(self, binding: AclBinding, node: int) -> None:
@@ -69,7 +71,7 @@ async def explain_late_rights(admin: KafkaAdmin, user: User, observed: ObservedU
     if observed.acls is None or (settled and not changed):
         return None
     why = await admin.explain_late_brokers({*changed, *map(principal, {name, *logins_in_status(user)})})
-    return why and f"{why}, so a broker may wrongly allow or refuse this User's requests. Sluice checks again soon"
+    return why and f"{why}, so a broker may wrongly allow or refuse this User's requests. Sluice will check again soon"
 
 
 class LoginBrokers:
@@ -125,7 +127,7 @@ class LoginBrokers:
             async with asyncio.timeout(ANSWER_SECONDS):
                 return await question(broker.id)
         except (TimeoutError, KafkaError) as error:
-            logger.info("broker %d doesn't report on logins: %s", broker.id, str(error) or "it is late")
+            logger.info("broker %d doesn't report on logins: %s", broker.id, str(error) or "the request timed out")
             self._late.add(broker.id)
             return None
 

@@ -212,9 +212,12 @@ def _applied_conditions(context: Context, user: User, message: str) -> list[Cond
         return conditions.ready_conditions(user, now, message)
     rights = [name for name in outside if name.noun is not NameKind.PRINCIPAL]
     if not rights:
-        note = f"{principal(user_name(user))} stays, but a new User couldn't have this name: {limits.refusal(outside)}"
+        note = (
+            f"{principal(user_name(user))} keeps working, but a new User couldn't use this name: "
+            f"{limits.refusal(outside)}"
+        )
         return conditions.ready_conditions(user, now, ". ".join(filter(None, [message, note])))
-    why = f"{limits.refusal(rights)}. Until then this User has its rights only on names that its namespace may use"
+    why = f"{limits.refusal(rights)}. Until then this User's ACLs apply only to names that its namespace may use"
     if all(condition.reason != Reason.OUTSIDE_TENANT.value for condition in user.status.conditions):
         context.events.publish(user, "Warning", Reason.OUTSIDE_TENANT, why)
     return conditions.stalled_conditions(user, now, Reason.OUTSIDE_TENANT, ". ".join(filter(None, [why, message])))
@@ -264,8 +267,8 @@ async def _check_not_own(scan: UserScan, user: User) -> None:
     if any(is_login_of(user_name(user), own) for own in own_names(scan.admin.settings)):
         raise UserError(
             Reason.INVALID_SPEC,
-            f"{user_name(user)} is the name by which Sluice itself logs in to this cluster: another password or other"
-            " ACLs would lock it out. Make a User with another userName",
+            f"{user_name(user)} is the user name with which Sluice itself logs in to this cluster, so changing its "
+            "password or ACLs would lock Sluice out. Create a User with another userName",
         )
 
 

@@ -29,7 +29,7 @@ from sluice.plan.user import external_rotation, login_names, own_password, rotat
 from sluice.plan.user.changes import ObservedUser, acl_changes, user_name
 from sluice.plan.user.login_names import logins_in, logins_principal, revocations_in, revocations_principal
 
-REVOKED: Final = "the credentials from before the request to revoke have ended"
+REVOKED: Final = "this User's previous credentials have been revoked"
 _AGAIN_SECONDS: Final = 5.0
 
 
@@ -90,8 +90,8 @@ class UserRevocation:
             return result  # the next reconciliation uses the newer status
         if not self.successor.others_ended:
             if behind := await LoginBrokers(self.admin).wait_for_all(self._has_ended):
-                brokers = name_items("broker", [str(broker) for broker in behind], "don't")
-                message = f"{brokers} confirm the revocation yet, and may still accept the revoked credentials"
+                brokers = name_items("broker", [str(broker) for broker in behind], "have")
+                message = f"{brokers} not yet confirmed the revocation, and may still accept the revoked credentials"
                 return WaitingError(Reason.PROGRESSING, message, _AGAIN_SECONDS)
             await conditions.write_fields(context, user, {"nextLogin": {"othersEnded": True}})
         unwritten = await audit_revocation(context, self.cluster, self.admin, user, self.successor)

@@ -183,7 +183,7 @@ async def apply_acl_changes(admin: KafkaAdmin, rights: AclChanges) -> None:
     except KafkaRefusedError as error:
         if not rights.delete:
             raise
-        kept = "Until Kafka accepts the new ACLs, the former ACLs that spec.acls no longer lists stay as well"
+        kept = "Until Kafka accepts the new ACLs, Sluice also keeps the old ACLs that you removed from spec.acls"
         raise KafkaRefusedError(error.reason, f"{error.message}. {kept}", code=error.code) from error
     for acls in changes.group_by_permission(rights.delete):
         await admin.delete_acls(acls)
@@ -267,7 +267,7 @@ async def remove_access(admin: KafkaAdmin, name: str, observed: ObservedUser) ->
         await end_logins(admin, name, observed.logins)
     if observed.quotas:
         await admin.alter_user_quotas(name, dict.fromkeys(observed.quotas))
-    logger.info("user %s: rights, passwords and quotas removed", name)
+    logger.info("user %s: ACLs, passwords and quotas removed", name)
 
 
 def allowed_acls(cluster: Cluster, user: User) -> set[AclBinding]:

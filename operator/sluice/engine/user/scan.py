@@ -119,7 +119,7 @@ class CredentialsStrategy(ABC):
             await self.admin.alter_user_quotas(name, quotas)
         if rights.create or rights.delete or quotas:
             counts = len(rights.create), len(rights.delete), len(quotas)
-            logger.info("%s: %d ACLs made, %d removed, %d quotas changed", self.user.key, *counts)
+            logger.info("%s: %d ACLs created, %d removed, %d quotas changed", self.user.key, *counts)
         if rights.create:  # a client may log in as soon as the User is ready
             await self.work.scan.propagation.wait(rights.create[-1])
 

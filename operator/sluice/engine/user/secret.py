@@ -160,8 +160,8 @@ async def read_user_secret(context: Context, user: User) -> UserSecret:
     if secret is not None and not is_secret_of_user(secret, user.namespace, user.name):
         raise UserError(
             Reason.CONFLICT,
-            f"Secret {name} exists and isn't this User's, so Sluice doesn't change it. Set another name in "
-            "spec.secretName. Delete the Secret only if no other User or application needs it",
+            f"Secret {name} already exists and doesn't belong to this User, so Sluice doesn't change it. Set another "
+            "name in spec.secretName. Delete the Secret only if no other User or application needs it",
         )
     if secret is None and former and former != name:  # renamed: the credentials stay the same
         secret = await find_own_secret(context, user, former)
@@ -274,11 +274,11 @@ async def access_of(
     pair = KeyPair(data.get("user.crt", ""), data.get("user.key", ""))
     certificate = inspect_certificate(pair, authority.cert_pem)
     if why := why_renew(certificate, name, (), now):
-        logger.info("%s: a new certificate is made: %s", user.key, "its login is replaced" if renewed else why)
+        logger.info("%s: issuing a new certificate: %s", user.key, "its login is replaced" if renewed else why)
         pair = issue_certificate(authority, name, (), now)
         certificate = inspect_certificate(pair, authority.cert_pem)
     if certificate is None:
-        raise AuthorityError("a certificate that was just made can't be read")
+        raise AuthorityError("a certificate that was just issued can't be read")
     access = replace(where, cert_pem=pair.cert_pem, key_pem=pair.key_pem)
     return access, (renewal_time(certificate), certificate.not_after)
 
@@ -309,7 +309,7 @@ async def _read_addresses(context: Context, cluster: Cluster, user: User, secret
         )
     servers = next((status.bootstrap_servers for status in cluster.status.listeners if status.name == listener), None)
     if not servers:
-        why = f"listener {listener} has no address yet, or not every broker has it"
+        why = f"listener {listener} has no address yet, or isn't available on every broker yet"
         raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
     return ClientAccess(name, servers, ca_pem=await trusted_ca(context, cluster), listener=listener)
 

@@ -98,10 +98,10 @@ def public_keys(answer: bytes | str) -> str:
     listed = _object(answer).get("keys")
     keys = sorted({key for jwk in (listed if isinstance(listed, list) else ()) if (key := _public_key(jwk))})
     if not keys:
-        raise UnusableError("the answer has no public key for signatures (a JWKS with RSA, EC or OKP keys)")
+        raise UnusableError("the response contains no public signing key (expected a JWKS with RSA, EC or OKP keys)")
     text = f'{{"keys":[{",".join(keys)}]}}'
     if len(text) > _LARGEST:
-        raise UnusableError(f"its keys have more than {_LARGEST:,} bytes")
+        raise UnusableError(f"the keys are larger than {_LARGEST:,} bytes")
     return text
 
 
@@ -109,7 +109,7 @@ def issuer_in(discovery: bytes | str) -> str:
     """The issuer that a discovery document names. Raises `UnusableError` if it names none."""
     issuer = _object(discovery).get("issuer")
     if not isinstance(issuer, str) or not re.fullmatch(r"[!-~]{1,500}", issuer):
-        raise UnusableError("the answer names no issuer")
+        raise UnusableError("the response doesn't specify an issuer")
     return issuer
 
 
@@ -118,10 +118,10 @@ def keys_url(discovery: bytes | str, issuer: str) -> str:
     named = issuer_in(discovery)
     if named != issuer:
         shown = f"the issuer {named}" if re.fullmatch(HTTPS_URL, named) else "another issuer"
-        raise UnusableError(f"it names {shown}, which differs from oidc.issuer")
+        raise UnusableError(f"the response specifies {shown}, which differs from oidc.issuer")
     url = _object(discovery).get("jwks_uri")
     if not isinstance(url, str) or not re.fullmatch(HTTPS_URL, url):
-        raise UnusableError("the answer has no jwks_uri that begins with https://")
+        raise UnusableError("the response contains no jwks_uri that begins with https://")
     return url
 
 
@@ -143,12 +143,15 @@ def key_files(
         issuer = answer.issuer if isinstance(answer, IssuerKeys) else present.get(ISSUER_KEY)
         if listener.oidc is None and issuer is not None:
             data[ISSUER_KEY] = issuer
-        why = f"Sluice can't read the keys of its issuer, and retries: {answer or 'there is no answer yet'}"
+        why = (
+            "Sluice can't read the public keys of the token issuer, and will retry: "
+            f"{answer or 'there is no response yet'}"
+        )
         if data[file] == NO_KEYS:
             message = f"listener {listener.name} refuses all tokens, because {why}. {_remedy(listener)}"
             problems.append(Problem(Reason.TOKEN_KEYS_MISSING, message, waiting=True))
         elif isinstance(answer, str):
-            notes.append(f"listener {listener.name} keeps the keys that were read last, because {why}")
+            notes.append(f"listener {listener.name} continues to use the last known keys, because {why}")
     return KeyFiles(data, problems, notes)
 
 
@@ -164,7 +167,7 @@ def _object(answer: bytes | str) -> Mapping[str, Any]:
     except (ValueError, RecursionError):
         read = None
     if not isinstance(read, dict):
-        raise UnusableError("the answer isn't a JSON object")
+        raise UnusableError("the response isn't a JSON object")
     return read
 
 

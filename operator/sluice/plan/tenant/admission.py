@@ -17,7 +17,7 @@ _NAMED: Final = 10
 
 
 def list_name_refusals(body: Body, old: Body | None, clusters: Iterable[Cluster | None]) -> Iterator[str]:
-    """Refusals for Kafka names that an object newly uses, and that ``spec.tenants`` doesn't give to its namespace."""
+    """Refusals for Kafka names that an object newly uses, and that ``spec.tenants`` doesn't allow for its namespace."""
     before = set(names_used(old)) if old else set()
     for cluster in _distinct(clusters):
         limits = Tenancy(cluster).of(body["metadata"]["namespace"])
@@ -36,8 +36,8 @@ def refuse_own_namespace(body: Body, old: Body | None, spec: MessagingClusterSpe
     before = {tenant["namespace"] for tenant in ((old or {}).get("spec") or {}).get("tenants") or ()}
     if namespace in {tenant.namespace for tenant in spec.tenants} - before:
         yield (
-            f"spec.tenants has {namespace}, the cluster's own namespace, whose objects may use every name: remove it,"
-            " and give the tenant a namespace of its own"
+            f"spec.tenants lists {namespace}, which is the cluster's own namespace and can't be a tenant, because its "
+            "objects may use every name. Remove the entry, and give the tenant a namespace of its own"
         )
 
 
@@ -58,8 +58,8 @@ def warn_of_tenant_changes(body: Body, old: Body | None, objects: Iterable[Body]
 def _warn_of_unallowed_tenants(cluster: Cluster) -> Iterator[str]:
     if shut := [tenant.namespace for tenant in cluster.spec.tenants if not allows_namespace(cluster, tenant.namespace)]:
         yield (
-            f"spec.tenants has {join_some(shut)}, which spec.allowedNamespaces doesn't allow: the prefixes are "
-            "reserved, and objects there are refused until you add the namespace"
+            f"spec.tenants lists {join_some(shut)}, which spec.allowedNamespaces doesn't allow. The prefixes are "
+            "reserved, but the tenant's objects are rejected until you add its namespace to spec.allowedNamespaces"
         )
 
 
@@ -75,12 +75,12 @@ def _warn_of_offenders(cluster: Cluster, objects: Iterable[Body]) -> Iterator[st
     offenders.sort(key=lambda pair: not any(name.operation for name in pair[1]))  # ACLs first: clients notice those
     for key, names in offenders[:_NAMED]:
         used = join_some(list(dict.fromkeys(map(str, names))))
-        yield f"{key} uses {used}, which spec.tenants doesn't give to its namespace"
+        yield f"{key} uses {used}, which spec.tenants doesn't allow for its namespace"
     if offenders:
         yield (
-            f"{format_count(len(offenders), 'object', 'use')} names outside of spec.tenants. Users lose their rights "
-            "on these names, replays stop, and Sluice no longer applies such Topics and ConsumerGroups. "
-            "Their records stay"
+            f"{format_count(len(offenders), 'object', 'use')} names outside of spec.tenants. Users lose access to "
+            "these names, replays stop, and Sluice no longer applies the affected Topics and ConsumerGroups. No "
+            "records are deleted"
         )
 
 

@@ -86,16 +86,16 @@ class TenantLimits:
         prefix = self.find_foreign_prefixes(name)[0]
         alike = not name.text.startswith(prefix) and not prefix.startswith(name.text)
         return (
-            f"{subject} {'includes names of' if name.prefix else 'belongs to'} {self.foreign[prefix]} in"
-            f" {self._cluster}, by the prefix {prefix!r}{' (Kafka takes . and _ for the same)' if alike else ''}:"
-            f" use {'a narrower ACL' if name.prefix else 'another name'}, or ask the cluster's owner to change"
-            " spec.tenants"
+            f"{subject} {'includes names that belong to' if name.prefix else 'belongs to'} {self.foreign[prefix]} in "
+            f"{self._cluster}, because of the prefix {prefix!r}{' (Kafka treats . and _ as equal)' if alike else ''}: "
+            f"use {'a narrower ACL' if name.prefix else 'another name'}, or ask the cluster's owner to change "
+            "spec.tenants"
         )
 
     def refusal(self, names: Sequence[UsedName]) -> str:
         """A message that explains why the first of these names is refused, and lists the others."""
         others = list(dict.fromkeys(map(str, names)))[1:]
-        return self.explain_refusal(names[0]) + (f". Not allowed either: {join_some(others)}" if others else "")
+        return self.explain_refusal(names[0]) + (f". Also not allowed: {join_some(others)}" if others else "")
 
     @cached_property
     def _plain(self) -> tuple[str, ...]:
@@ -144,9 +144,9 @@ def explain_refused_external(cluster: Cluster, namespace: str, spec: UserSpec) -
     if spec.authentication is not AuthenticationType.EXTERNAL or namespace in trusted:
         return None
     return (
-        f"authentication: External names a principal that exists elsewhere, and nothing shows that it belongs to"
-        f" namespace {namespace}: create the User in namespace {cluster.namespace}, or ask the cluster's owner to give"
-        " this namespace the principal's name in spec.tenants"
+        "authentication: External refers to a principal that is managed outside Sluice, and Sluice can't verify that "
+        f"it belongs to namespace {namespace}. Create the User in namespace {cluster.namespace}, or ask the cluster's "
+        "owner to add the principal's name to this namespace's prefixes in spec.tenants"
     )
 
 

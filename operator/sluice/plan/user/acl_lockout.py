@@ -87,7 +87,8 @@ def lockout_warning(alone: Collection[AclBinding], *, certain: bool) -> str:
     only = f"only this User has ACLs on {list_resources(alone)}"
     if certain:
         return (
-            f"{only}, so all other clients are refused there: this Kafka allows everyone only where no ACLs "
-            f"exist ({SETTING}=true). Create ACLs for the other clients too, or remove these"
+            f"{only}, so all other clients are denied access. This Kafka cluster allows everyone to use a resource "
+            f"only while the resource has no ACLs ({SETTING}=true). Create ACLs for the other clients too, or remove "
+            "this User's ACLs"
         )
-    return f"{only}: if this Kafka has {SETTING}=true, all other clients are refused there"
+    return f"{only}. If this Kafka cluster has {SETTING}=true, all other clients are denied access"

@@ -69,11 +69,14 @@ def advise_on_conflict(user: User, cluster: Cluster, consent: str) -> str:
     """Advice on how to adopt a principal that Sluice didn't create. ``consent``: the spec fields to set."""
     if user.namespace != cluster.namespace:
         return (
-            "have the cluster's administrator remove the principal, if nobody else uses it. Only Users in namespace"
-            f" {cluster.namespace} can take a principal over"
+            "have the cluster's administrator remove the principal, if nobody else uses it. Only Users in namespace "
+            f"{cluster.namespace} can take over a principal"
         )
-    password = "stays" if user.spec.authentication is AuthenticationType.EXTERNAL else "is replaced"
-    return f"set {consent} to take it over (its password {password}, its ACLs and quotas become what the spec says)"
+    password = "is kept" if user.spec.authentication is AuthenticationType.EXTERNAL else "is replaced"
+    return (
+        f"set {consent} to take it over (its password {password}, and its ACLs and quotas are replaced with those "
+        "in the spec)"
+    )
 
 
 def warn_of_unread_passwords(user: User, observed: ObservedUser, origin: UserOrigin | None) -> str:
@@ -81,9 +84,9 @@ def warn_of_unread_passwords(user: User, observed: ObservedUser, origin: UserOri
     if observed.passwords_unread is None or user.spec.adopt_existing or origin is UserOrigin.ADOPTED:
         return ""
     return (
-        "Kafka refuses to show passwords, so Sluice can't tell whether somebody else has a password for"
-        f" {principal(user_name(user))}. Whoever logs in with that name has this User's rights: check that the name"
-        " is yours"
+        "Kafka doesn't let Sluice list SCRAM credentials, so Sluice can't check whether somebody else has a password "
+        f"for {principal(user_name(user))}. Anybody who logs in with that name gets this User's access, so make sure "
+        "that nobody else uses the name"
     )
 
 

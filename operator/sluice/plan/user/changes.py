@@ -152,7 +152,7 @@ def quota_changes(spec: UserSpec, current: Mapping[str, float]) -> dict[str, flo
 
 def warn_of_unread_quotas(observed: ObservedUser) -> str:
     """A sentence if the principal may have quotas that its spec doesn't list; otherwise empty."""
-    warning = "Kafka refuses to show quotas, so this principal keeps any that it has"
+    warning = "Kafka doesn't let Sluice read quotas, so any existing quotas of this principal remain in place"
     return "" if observed.quotas_unread is None else warning
 
 

@@ -133,7 +133,9 @@ def _find_obstacle(spec: Body) -> str | None:
     if strategy.get("type") == "OnDelete":
         return "its updateStrategy is OnDelete: delete its pods"
     if (strategy.get("rollingUpdate") or {}).get("partition"):
-        return "its updateStrategy has a partition, below which pods aren't replaced: set the partition to 0"
+        return (
+            "its updateStrategy sets a partition, so pods with a lower ordinal aren't replaced: set the partition to 0"
+        )
     return None
 
 
@@ -197,7 +199,7 @@ def update_restart(restart: Restart, workload: Workload | None, secret: SecretCo
         why = "it doesn't exist in this namespace: create it, or correct spec.restartOnRotation"
         return _amend(settled, state=RestartState.MISSING, message=why)
     if workload.of_sluice:
-        why = "it belongs to Sluice, and is no client: remove it from spec.restartOnRotation"
+        why = "it belongs to Sluice, and isn't a Kafka client of yours: remove it from spec.restartOnRotation"
         return _amend(settled, state=RestartState.MANUAL, message=why)
     if restart.credentials not in (None, secret.digest):
         restart = _amend(
@@ -253,7 +255,7 @@ def mark_restart_begun(restart: Restart, workload: Workload | None, secret: Secr
 
 def mark_restart_refused(restart: Restart, why: str) -> Restart:
     """The record of a workload whose patch the API server has refused."""
-    return _amend(restart, state=RestartState.STUCK, message=f"Sluice can't restart it, and retries: {why}")
+    return _amend(restart, state=RestartState.STUCK, message=f"Sluice can't restart it, and will retry: {why}")
 
 
 def explain_restart_wait(
@@ -267,12 +269,12 @@ def explain_restart_wait(
     for other in all_:
         rolling = other.progress_at is not None and other.state in (RestartState.ROLLING_OUT, RestartState.WAITING)
         if rolling or (other.state is RestartState.STUCK and not urgent):
-            return f"it waits for the rollout of {other.workload}"
+            return f"waiting for the rollout of {other.workload}"
     if urgent or window.open:
         return None
     if window.opens is None:
-        return "none of spec.restartWindows ever opens: correct them"
-    return f"it waits for the window that opens at {format_time(window.opens)}"
+        return "none of the windows in spec.restartWindows ever opens: correct their schedules"
+    return f"waiting for the restart window that opens at {format_time(window.opens)}"
 
 
 def _is_urgent(restart: Restart, secret: SecretContents, window: RestartPermission) -> bool:
@@ -307,7 +309,7 @@ def next_restart(restarts: Sequence[Restart], secret: SecretContents, window: Re
 def with_wait_reasons(restarts: Sequence[Restart], secret: SecretContents, window: RestartPermission) -> list[Restart]:
     """The restart records, with a message on each waiting one that says what it waits for."""
     return [
-        _amend(record, message=explain_restart_wait(record, restarts, secret, window) or "it is next")
+        _amend(record, message=explain_restart_wait(record, restarts, secret, window) or "it will be restarted next")
         if record.state is RestartState.WAITING
         else record
         for record in restarts

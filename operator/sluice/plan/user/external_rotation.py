@@ -24,7 +24,7 @@ from sluice.plan.user.scram import is_set_by_sluice
 
 ABSENT: Final = ObservedUser(frozenset(), {}, {})
 _INTERVAL: Final = timedelta(minutes=5)
-_CAVEAT: Final = "Kafka doesn't show which principal producers and other clients outside of groups use"
+_CAVEAT: Final = "Sluice can't see which principal is used by producers and other clients outside consumer groups"
 
 
 def may_have_principals(user: User, cluster: Cluster) -> bool:
@@ -123,10 +123,10 @@ def explain_rotation_wait(formers: Sequence[FormerLogin], policy: UserKeys, now:
     for former in formers:
         end = earliest_end(former, policy)
         if former.in_use or now < end:
-            until = "was recently used" if former.in_use else f"stays valid until {format_time(end)}"
+            until = "was recently used" if former.in_use else f"has to remain valid until {format_time(end)}"
             return (
-                f"a further rotation would end the former principal {former.name}, which {until} (keys.unusedFor)."
-                " To end it earlier, set keys.maxOverlap, or revoke the User"
+                f"another rotation would remove the previous principal {former.name}, which {until} (keys.unusedFor). "
+                "To remove it earlier, set keys.maxOverlap, or revoke the User"
             )
     return None
 
@@ -153,12 +153,19 @@ class PrincipalVerdict(LoginVerdict):
     def note(self) -> str:
         """The condition's message about a principal that stays."""
         login = self.login
-        end = format_time(login.ends_at_latest) if login.ends_at_latest else "the next rotation, or keys.maxOverlap"
-        stays = f"the former principal {login.name} stays valid until {end}"
+        end = (
+            format_time(login.ends_at_latest)
+            if login.ends_at_latest
+            else ("the next rotation, or until keys.maxOverlap has passed")
+        )
+        stays = f"the previous principal {login.name} remains valid until {end}"
         if self.users:
-            return f"{stays}. Not restarted since it was replaced: {join_some(self.users)}. {_CAVEAT}"
+            return f"{stays}. These clients haven't restarted since the rotation: {join_some(self.users)}. {_CAVEAT}"
         if self.list_error is not None:
-            return f"{stays}. Sluice can't list the members of the User's groups ({self.list_error}), and {_CAVEAT}"
+            return (
+                f"{stays}. Sluice can't list the members of the User's groups ({self.list_error}). In addition, "
+                f"{_CAVEAT}"
+            )
         return f"{stays}. No group member from before the rotation is left, but {_CAVEAT}"
 
 
@@ -188,7 +195,9 @@ def assess_former_principal(
     login = login.model_copy(update=fields)
     ends = None
     if latest is not None and now >= latest:
-        ends = f"maxOverlap of {policy.max_overlap} is over" + (f", though {users[0]} still used it" if users else "")
+        ends = (f"maxOverlap of {policy.max_overlap} has passed") + (
+            f", though {users[0]} still used it" if users else ""
+        )
     coming = [
         time for time in (now + _INTERVAL, earliest_end(login, policy), latest) if time is not None and time > now
     ]
@@ -212,14 +221,14 @@ def explain_unmanaged_principals(user: User, observed: ObservedUser) -> str | No
         return None
     if user.spec.authentication is AuthenticationType.SCRAM_SHA_512:
         return (
-            f"Kafka has this User's rights under {join_some(names)}, from a rotation that its status lacks, as after a"
-            " restore. The password in the Secret has ended, and may have been revoked. Set keys: {} in the"
-            " MessagingCluster: the User then gets a new password"
+            f"Kafka has this User's ACLs under {join_some(names)}, from a rotation that isn't recorded in the User's "
+            "status, for example after a restore. The password in the Secret is no longer valid, and may have been "
+            f"revoked. Set keys: {{}} in the MessagingCluster, so that the User gets a new password"
         )
     return (
-        f"Kafka has this User's rights under {join_some(names)}, from a rotation, and they would stay there unmanaged "
-        f"with authentication: {user.spec.authentication.value}. Set authentication: SCRAM-SHA-512, or create a User "
-        "with another userName"
+        f"an earlier rotation created ACLs for this User under {join_some(names)}, and Sluice would stop managing "
+        f"them with authentication: {user.spec.authentication.value}. Set authentication: SCRAM-SHA-512, or create a "
+        "User with another userName"
     )
 
 
@@ -228,6 +237,6 @@ def describe_lookalikes(observed: ObservedUser) -> str:
     if not observed.lookalikes:
         return ""
     return (
-        f"Kafka has passwords or rights that Sluice didn't set for {join_some(observed.lookalikes)}. Such names look "
-        "like principals of this User, but they get none of its rights, and rotations and revocations leave them alone"
+        f"Kafka has passwords or ACLs for {join_some(observed.lookalikes)} that Sluice didn't create. Such names look "
+        "like principals of this User, but they don't get its ACLs, and rotations and revocations don't affect them"
     )

@@ -46,15 +46,22 @@ class LoginVerdict:
         login = self.login
         if login.in_use:
             at = login.ends_at_latest
-            end = f"the login ends at {format_time(at)}" if at else "the login stays valid as long as it is used"
+            end = (
+                (f"The login becomes invalid at {format_time(at)}")
+                if at
+                else "The login remains valid as long as it is used"
+            )
             whom = "that client" if len(self.users) == 1 else "those clients"
             return (
-                f"the former login {describe_use(login, self.users)}: restart {whom} with the present Secret, unless"
-                f" that is done; {end}"
+                f"the previous login {describe_use(login, self.users)}. If you haven't already, restart {whom} with "
+                f"the current Secret. {end}"
             )
         if self.silent:
-            brokers = name_items("broker", [str(broker) for broker in self.silent], "don't")
-            return f"the former login {login.name} stays valid, because {brokers} report its use"
+            brokers = name_items("broker", [str(broker) for broker in self.silent], "have")
+            return (
+                f"the previous login {login.name} remains valid, because {brokers} not reported whether it is "
+                "still in use"
+            )
         return ""
 
 
@@ -108,10 +115,14 @@ def assess_former_login(
     unused_at = max(known) + unused_for
     ends = None
     if all_reported and now >= unused_at:
-        ends = f"no broker has seen it for {describe_duration(unused_for)}"
+        ends = f"no client has used it for {describe_duration(unused_for)}"
     elif latest is not None and now >= latest:
         used = f", though {describe_all_clients(login, users)} still used it" if recent else ""
-        why = f"maxOverlap of {policy.max_overlap} is over" if latest == overlap_ends else "its certificate has expired"
+        why = (
+            (f"maxOverlap of {policy.max_overlap} has passed")
+            if latest == overlap_ends
+            else "its certificate has expired"
+        )
         ends = f"{why}{used}"
     pause = timedelta(minutes=1 if now - login.replaced_at < RECENTLY else 5)
     coming = [time for time in (now + pause, unused_at, latest) if time is not None and time > now]

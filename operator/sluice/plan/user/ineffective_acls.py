@@ -86,8 +86,8 @@ def name_problem(resource: str, name: str | None, pattern: str) -> str | None:
         )
     if resource == ResourceType.TOPIC.value and not _TOPIC.fullmatch(name):
         return (
-            f"{rule} matches nothing, because topic names have only letters, digits, ., _ and -: write an ACL "
-            "for each topic, or for a common prefix with pattern: Prefixed"
+            f"{rule} matches nothing, because topic names contain only letters, digits, ., _ and -: write an ACL for "
+            "each topic, or for a common prefix with pattern: Prefixed"
         )
     return None
 
@@ -180,7 +180,7 @@ def find_host_problem(host: str) -> str | None:
             )
         return f"{rule}, because Kafka compares only IP addresses: {remedy}"
     if ipaddress.ip_address(text := _format_as_java(address)).is_unspecified:
-        return f"{rule}, because Kafka takes it for one address: set '*' for all clients"
+        return f"{rule}, because Kafka treats it as a single address: set '*' for all clients"
     if text != host:
         return f'{rule}, because Kafka compares addresses as text: set host: "{text}"'
     return None
@@ -192,8 +192,8 @@ def find_range_problems(hosts: Iterable[str], cluster: Cluster) -> list[str]:
     if version is None or tuple(map(int, re.findall("[0-9]+", version)[:2])) >= _RANGES_SINCE:
         return []
     return [
-        f"the ACL with host {host} applies to no client in a Kafka before 4.4, which knows no ranges: there, write an"
-        " ACL for each address"
+        f"the ACL with host {host} applies to no client in Kafka versions before 4.4, which don't support address "
+        "ranges: for those versions, write an ACL for each address"
         for host in dict.fromkeys(hosts)
         if _is_range(host)
     ]

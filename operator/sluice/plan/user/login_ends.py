@@ -33,11 +33,12 @@ class ComingEnd:
     def describe(self) -> str:
         """The message of the Event."""
         login = self.login
-        cause = "its certificate expires" if self.at == login.certificate_not_after else "keys.maxOverlap is over"
-        last = f", last by {login.last_client}" if login.last_client else ""
+        cause = "its certificate expires" if self.at == login.certificate_not_after else "keys.maxOverlap has passed"
+        last = f", most recently by {login.last_client}" if login.last_client else ""
         return (
-            f"the former login {login.name} is still in use{last}. It ends at {format_time(self.at)}, when {cause}, and"
-            " Kafka then refuses its clients. Restart them with the present Secret: the condition Ready names them"
+            f"the previous login {login.name} is still in use{last}. It becomes invalid at {format_time(self.at)}, "
+            f"when {cause}, and Kafka will then reject its clients. Restart them with the current Secret. The User's "
+            "Ready condition lists the clients"
         )
 
 

@@ -31,7 +31,7 @@ def subject_namespace(subject: str) -> str | None:
 def describe_orphans(names: Collection[str], cluster: Cluster) -> str:
     """The message about principals that have no User, with the remedy."""
     return (
-        f"Kafka has credentials and rights without a User for {join_some(sorted(names))}. Apply each User again. To "
-        "remove a principal instead, create a User with its name and adoptExisting: true in namespace "
-        f"{cluster.namespace}, and delete that User when it is ready"
+        f"Kafka has credentials and ACLs for {join_some(sorted(names))}, but no User object manages them. Apply each "
+        "missing User again. To remove a principal instead, create a User with its name and adoptExisting: true in "
+        f"namespace {cluster.namespace}, and delete that User when it is ready"
     )

@@ -75,13 +75,13 @@ def find_password_flaw(value: bytes) -> str | None:
     try:
         text = value.decode()
     except UnicodeDecodeError:
-        return "isn't text in UTF-8: write the password again"
+        return "isn't valid UTF-8 text: write the password again"
     if not text.strip():
         return "is empty: write the password into it"
     if text.endswith(("\n", "\r")):
         return "ends with a line break, which some clients would send and others wouldn't: write it with printf %s"
     if not text.isprintable():
-        return "has a line break or another invisible character: write the password alone into it"
+        return "contains a line break or another invisible character: write only the password into it"
     if len(text) > LONGEST_PASSWORD:
         return f"has more than {LONGEST_PASSWORD:,} characters: write a shorter password into it"
     return None
@@ -95,7 +95,10 @@ def describe_source(user: User) -> str:
 
 def describe_revoked(user: User) -> str:
     """The message of a User that brings a revoked password."""
-    return f"{describe_source(user)} has a password that was revoked, so Kafka doesn't get it: write a new one there"
+    return (
+        f"{describe_source(user)} contains a password that was revoked, so Sluice won't set it in Kafka. Write a "
+        "new password into the Secret"
+    )
 
 
 def explain_other_mechanism(user: User, observed: ObservedUser) -> str | None:
@@ -104,9 +107,9 @@ def explain_other_mechanism(user: User, observed: ObservedUser) -> str | None:
     if not others or is_set_by_sluice(name, observed.scram):
         return None
     return (
-        f"{principal(name)} has a password for {others[0]}, and Sluice keeps only one for {SCRAM}, so clients may lose"
-        f" their access. Move them to {SCRAM}, and delete the password for {others[0]} in Kafka. Or set authentication:"
-        " External, with which Sluice leaves passwords alone"
+        f"{principal(name)} has a password for {others[0]}, but Sluice keeps only {SCRAM} passwords, so clients could "
+        f"lose their access. Move the clients to {SCRAM}, and delete the password for {others[0]} in Kafka. "
+        "Alternatively, set authentication: External, so that Sluice doesn't change any password"
     )
 
 
@@ -149,4 +152,4 @@ def warn_of_name(user: User, login: str) -> str:
     """A note for the condition if a User's own password is valid only with a rotated login name; otherwise empty."""
     if user.spec.password_secret_ref is None or login == user_name(user):
         return ""
-    return f"clients have to log in with the user name {login}: the password isn't valid for {user_name(user)}"
+    return f"clients have to log in with the user name {login}, because the password isn't valid for {user_name(user)}"

@@ -47,8 +47,8 @@ def explain_foreign_user(spec: UserSpec) -> str | None:
         more = acl.resource is ResourceType.CLUSTER and set(acl.operations) - _HARMLESS
         if acl.permission is Permission.ALLOW and (more or acl.resource is ResourceType.USER):
             return (
-                f"ACLs on {acl.resource.value} ({', '.join(acl.operations)}) would let this User grant itself every"
-                " other right: such ACLs are allowed only for Users in the cluster's own namespace"
+                f"ACLs on {acl.resource.value} ({', '.join(acl.operations)}) would let this User grant itself any "
+                "other permission. Such ACLs are allowed only for Users in the cluster's own namespace"
             )
     if spec.adopt_existing:
         return (

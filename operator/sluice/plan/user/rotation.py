@@ -122,11 +122,11 @@ def forced_replacement(user: User, found: FoundCredentials) -> LoginReplacement 
     if revoke:
         return build_replacement(user, Cause.REVOCATION, revoke)
     if issued is None:
-        return plan_repair(user, "the Secret was deleted, or had no login of this User")
+        return plan_repair(user, "the Secret was deleted, or contained no credentials of this User")
     if not _is_valid(user, found, issued.login):
-        return plan_repair(user, f"the Secret had the login {issued.login}, which had ended")
+        return plan_repair(user, f"the Secret contained the login {issued.login}, which was no longer valid")
     if any(former.name == issued.login for former in user.status.former_logins):
-        return plan_repair(user, f"the Secret had the login {issued.login}, which had been replaced")
+        return plan_repair(user, f"the Secret contained the login {issued.login}, which had already been replaced")
     rotate = _open_request(user, ROTATE_ANNOTATION, user.status.rotate, issued.rotate)
     return build_replacement(user, Cause.ROTATION, rotate) if rotate and not explain_needless_rotation(user) else None
 
@@ -161,18 +161,18 @@ def describe_endless_repairs(user: User, cluster: Cluster, secret: str, why: str
     """The message for a User whose Secret another tool keeps overwriting, so that Sluice has stopped rotating."""
     verb = "rotate" if cluster.spec.external is None and not user.spec.authentication.by_token else "revoke"
     return (
-        f"somebody else keeps changing Secret {secret}, so Sluice has stopped after {MOST_REPAIRS} rotations in a row."
-        f" This time, {why}. Stop the tool that writes the Secret, such as Argo CD or External Secrets. Then run"
-        f" kubectl sluice {verb} user {user.name} -n {user.namespace}"
+        f"something else keeps changing Secret {secret}, so Sluice has stopped issuing new credentials after "
+        f"{MOST_REPAIRS} rotations in a row. This time, {why}. Stop the tool that writes the Secret, such as Argo CD "
+        f"or External Secrets. Then run kubectl sluice {verb} user {user.name} -n {user.namespace}"
     )
 
 
 def describe_foreign_password(user: User, secret: str) -> str:
     """The message of a User that was revoked once, and whose Secret has a password from somebody else."""
     return (
-        f"Secret {secret} has a password that Sluice didn't create. Kafka doesn't get it, because this User was revoked"
-        " once and it may be the revoked password. Stop the tool that writes the Secret, such as Argo CD or External"
-        f" Secrets. Then run kubectl sluice rotate user {user.name} -n {user.namespace}"
+        f"Secret {secret} contains a password that Sluice didn't create. Sluice won't set it in Kafka, because this "
+        "User was revoked in the past and it may be the revoked password. Stop the tool that writes the Secret, such "
+        f"as Argo CD or External Secrets. Then run kubectl sluice rotate user {user.name} -n {user.namespace}"
     )
 
 
@@ -263,32 +263,38 @@ def explain_unrotatable(user: User, cluster: Cluster) -> str | None:
     """The reason that the User's credentials can't be rotated or revoked, with the remedy; None if they can."""
     if has_external_credentials(user.spec):
         return (
-            "Sluice doesn't have the credentials of a User with authentication: External. To take away its access,"
-            " remove its spec.acls"
+            "Sluice doesn't manage the credentials of a User with authentication: External. To take away its access, "
+            "remove its spec.acls"
         )
     if cluster.spec.external is not None:
         if cluster.spec.keys is not None or user.status.login is not None:
             return None
-        return f"MessagingCluster {cluster.name} has no spec.keys: set keys: {{}} there"
+        return f"MessagingCluster {cluster.name} has no spec.keys. Add keys: {{}} to its spec"
     if cluster.status.logins:
         return None
     if cluster.spec.keys is None:
-        return f"MessagingCluster {cluster.name} has no spec.keys: set keys: {{}} there, which restarts each node twice"
-    return f"not all nodes of MessagingCluster {cluster.name} have been restarted for spec.keys: see its conditions"
+        return (
+            f"MessagingCluster {cluster.name} has no spec.keys. Add keys: {{}} to its spec, which restarts each "
+            "Kafka node twice"
+        )
+    return (
+        f"not all nodes of MessagingCluster {cluster.name} have been restarted yet to enable spec.keys: see the "
+        "cluster's conditions"
+    )
 
 
 def explain_needless_rotation(user: User) -> str | None:
     """The reason that a rotation does nothing for a User with tokens or with its own password; None for others."""
     if (source := user.spec.password_secret_ref) is not None:
         return (
-            f"Sluice can't rotate a password that the User brings. Write a new one into key {source.key} of Secret"
-            f" {source.name}"
+            f"Sluice can't rotate a password that you provide. Write a new password into key {source.key} of Secret "
+            f"{source.name}"
         )
     if not user.spec.authentication.by_token:
         return None
     return (
-        "there is nothing to rotate, because this User logs in with tokens that their issuer renews. To end its present"
-        f" tokens, run kubectl sluice revoke user {user.name} -n {user.namespace}"
+        "there is nothing to rotate, because this User logs in with tokens that their issuer renews. To invalidate "
+        f"its current tokens, run kubectl sluice revoke user {user.name} -n {user.namespace}"
     )
 
 
@@ -299,27 +305,28 @@ def describe_idle_requests(user: User, cluster: Cluster) -> str:
         *(f"the annotation {name}" for name in ASKED_BY if user.annotations.get(name)),
     ]
     if (why := explain_unrotatable(user, cluster)) is not None:
-        return f"no effect of {' and '.join(fields)}: {why}" if fields else ""
+        return f"setting {' and '.join(fields)} has no effect: {why}" if fields else ""
     if ignored := [name for name in ASKED_BY if user.annotations.get(name) and read_key_request(user, name) is None]:
         return (
-            f"no effect of {name_items('annotation', ignored)}: the request is from a time when Sluice couldn't carry "
-            "it out. Repeat the request if you still want it, or remove the annotation"
+            f"the request in {name_items('annotation', ignored)} has no effect: it was made when Sluice couldn't "
+            "carry it out. Repeat the request if you still want it, or remove the annotation"
         )
     if (why := explain_needless_rotation(user)) is not None:
         if user.spec.password_secret_ref and key_policy(user, cluster).password_lifetime:
-            return f"no effect of the cluster's keys.users.passwordLifetime: {why}"
+            return f"the cluster's keys.users.passwordLifetime has no effect: {why}"
         return (
-            f"no effect of the annotation {ROTATE_ANNOTATION}: {why}" if ROTATE_ANNOTATION in user.annotations else ""
+            f"the annotation {ROTATE_ANNOTATION} has no effect: {why}" if ROTATE_ANNOTATION in user.annotations else ""
         )
     if key_policy(user, cluster).in_maintenance_windows and cluster.spec.external is not None:
         return (
-            "credentials aren't rotated when their lifetime ends: an external cluster has no maintenanceWindows. Leave"
-            " out keys.inMaintenanceWindows, and set restartWindows if clients have to wait"
+            "credentials aren't rotated when their lifetime ends, because an external cluster has no "
+            "maintenanceWindows. Remove keys.inMaintenanceWindows, and set restartWindows to control when clients "
+            "are restarted"
         )
     if key_policy(user, cluster).in_maintenance_windows and not cluster.spec.maintenance_windows:
         return (
-            f"credentials aren't rotated when their lifetime ends: MessagingCluster {cluster.name} has no"
-            " maintenanceWindows. Add one, or leave out keys.inMaintenanceWindows"
+            f"credentials aren't rotated when their lifetime ends, because MessagingCluster {cluster.name} has no "
+            "maintenanceWindows. Add a maintenance window, or remove keys.inMaintenanceWindows"
         )
     return ""
 
@@ -329,7 +336,7 @@ def describe_leftover_logins(user: User, listed: Collection[str], *, revoked: bo
     name = user_name(user)
     if revoked:
         stay = (
-            f". The former {name_items('login', sorted(listed), 'stay')} valid until this User is deleted"
+            f". The previous {name_items('login', sorted(listed), 'remain')} valid until this User is deleted"
             if listed
             else ""
         )
@@ -341,8 +348,8 @@ def describe_leftover_logins(user: User, listed: Collection[str], *, revoked: bo
         return ""
     own = "" if name in listed else f", and brokers refuse credentials for the name {name} itself"
     return (
-        f"{name_items('login', sorted(listed), 'stay')} valid from the time before this User had authentication:"
-        f" External{own}. To end that, delete this User and create it again"
+        f"{name_items('login', sorted(listed), 'remain')} valid from before this User was changed to authentication: "
+        f"External{own}. To change that, delete this User and create it again"
     )
 
 

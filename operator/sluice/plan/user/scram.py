@@ -49,6 +49,6 @@ def warn_of_other_listener(user: User, cluster: Cluster) -> str:
     if login is None or login.type.value == SCRAM or SCRAM not in scram_mechanisms(user.spec):
         return ""
     return (
-        f"The Secret has the addresses at which Sluice logs in by {login.type.value}. Unless that port also takes"
-        f" {SCRAM}, give clients the addresses of one that does"
+        f"The Secret contains the addresses at which Sluice itself logs in with {login.type.value}. If that port "
+        f"doesn't also accept {SCRAM}, give your clients the addresses of a port that does"
     )

@@ -112,8 +112,8 @@ def claim_of(cluster: Cluster, user: User, present: str | None, usual: str | Non
     if spec.listener is None and present not in fitting and len(set(map(realm_of, fitting.values()))) > 1:
         return Problem(
             Reason.INVALID_SPEC,
-            f"{name_items('listener', sorted(fitting), 'take')} tokens of different issuers or audiences: set "
-            "spec.listener to the one that this subject belongs to",
+            f"{name_items('listener', sorted(fitting), 'accept')} tokens of different issuers or audiences: set "
+            "spec.listener to the listener that this subject belongs to",
         )
     listener = fitting.get(spec.listener or usual or "")
     if listener is None:
@@ -123,7 +123,9 @@ def claim_of(cluster: Cluster, user: User, present: str | None, usual: str | Non
         )
         return Problem(Reason.INVALID_SPEC, message, waiting=True)
     if not cluster.status.logins:
-        message = f"not all nodes of {cluster.key} have been restarted for spec.keys: see its conditions"
+        message = (
+            f"not all nodes of {cluster.key} have been restarted yet to enable spec.keys: see the cluster's conditions"
+        )
         return Problem(Reason.CLUSTER_NOT_READY, message, waiting=True)
     own = f"system:serviceaccount:{user.namespace}:{spec.service_account_name}"
     return SubjectClaim(listener, own if listener.oidc is None else spec.subject or "")
@@ -175,15 +177,15 @@ def find_subject_problem(cluster: Cluster, user: User, claim: SubjectClaim, stat
     if not may_claim(cluster, user.namespace, claim):
         return Problem(
             Reason.OUTSIDE_TENANT,
-            f"listener {claim.listener.name} of {cluster.key} doesn't give the subject {claim.subject} to namespace"
-            f" {user.namespace}, so its tokens don't log in as this User: ask the cluster's owner to add it to"
-            " oidc.namespaces",
+            f"listener {claim.listener.name} of {cluster.key} doesn't allow namespace {user.namespace} to use the "
+            f"subject {claim.subject}, so clients can't log in as this User. Ask the cluster's owner to add the "
+            "subject to oidc.namespaces",
         )
     if others := sorted(set(state.holders) - {user_name(user)}):
         return Problem(
             Reason.CONFLICT,
-            f"the subject {claim.subject} belongs to {principal(others[0])}, and a token can log in as one User only:"
-            " name another subject or ServiceAccount, or delete one of the two Users",
+            f"the subject {claim.subject} belongs to {principal(others[0])}, and a token can log in as only one User: "
+            "specify another subject or ServiceAccount, or delete one of the two Users",
         )
     return None
 

@@ -192,7 +192,7 @@ class AccessPromises(Subject):
         told = [
             one.text for one in simulation.find_notices(credentials.user, client.started) if one.source == "condition"
         ]
-        if not any(f" {credentials.login} " in text and "former" in text for text in told):
+        if not any(f" {credentials.login} " in text and "previous" in text for text in told):
             simulation.violate("a working client is named before it is cut off", f"{credentials.login} is refused")
         # An operator that dies may lose its last Events.
         if (

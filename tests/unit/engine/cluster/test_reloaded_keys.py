@@ -124,7 +124,7 @@ async def test_a_broker_that_does_not_load_holds_the_new_ca_up_and_is_named(worl
         world.now += MINUTE
         await nodes.reconcile()
         assert nodes.refusals() == []
-    assert nodes.status.ca.under_way == "the new CA signs as soon as broker demo-n-1 trusts it"
+    assert nodes.status.ca.under_way == "the new CA starts signing certificates as soon as broker demo-n-1 trusts it"
     assert [problem.message[:47] for problem in nodes.view.problems] == [
         "demo-n-1 hasn't loaded its new certificates: li"
     ]
@@ -230,7 +230,7 @@ async def test_the_age_of_a_companys_ca_counts_from_the_start_of_its_validity(wo
 async def test_requests_from_before_the_cluster_had_keys_are_named_and_never_carried_out(world: World) -> None:
     nodes = ReloadingNodes(world, caOverlap="10s")
     nodes.annotations = {subject.annotation: "last year" for subject in Subject}
-    assert "requests need spec.keys" in describe_ignored_requests(nodes.annotations, None)[0]
+    assert "requests require spec.keys" in describe_ignored_requests(nodes.annotations, None)[0]
     assert "an external cluster" in describe_ignored_requests(nodes.annotations, None, external=True)[0]
     await nodes.settle()
     await nodes.settle()

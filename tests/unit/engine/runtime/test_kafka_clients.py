@@ -247,7 +247,7 @@ async def test_the_operators_cloud_identity_serves_only_the_namespaces_of_the_ch
     world: World, clients: KafkaClients, aws_requests: list[AwsIam]
 ) -> None:
     put_cluster(world, _with_login(type="AWS_MSK_IAM"))
-    with pytest.raises(ClusterNotReadyError, match=r"Add the namespace to the chart's value cloudIdentity\.namespaces"):
+    with pytest.raises(ClusterNotReadyError, match=r"Add the namespace to the chart value cloudIdentity\.namespaces"):
         await clients.connect(REF, "kafka")
     assert not aws_requests
     chart = Settings.from_environment({"SLUICE_CLOUD_IDENTITY_NAMESPACES": "shop,kafka"})

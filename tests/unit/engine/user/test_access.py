@@ -121,7 +121,7 @@ async def test_a_user_in_trouble_is_revoked_and_gets_its_next_login_when_it_is_m
         assert not works(world, leaked)
         assert not find_mechanisms(world, leaked["username"])
         said = answer.message if isinstance(answer, Exception) else world.message(USER_KEY)
-        assert said.startswith("the credentials from before the request to revoke have ended")
+        assert said.startswith("this User's previous credentials have been revoked")
         assert world.status(USER_KEY)["nextLogin"]["othersEnded"]
         assert world.facts == ["LoginsRevoked"]
         writes = len(world.writes)
@@ -146,7 +146,7 @@ async def test_the_revocation_of_a_paused_user_is_not_reported_before_every_brok
     annotate_user(world, "paused", "true")
     annotate_user(world, "revoke")
     delay_acls(world.kafka, {2: 1000})
-    assert "broker 2 doesn't confirm the revocation" in (await result(world)).message
+    assert "broker 2 has not yet confirmed the revocation" in (await result(world)).message
     assert not world.status(USER_KEY)["nextLogin"].get("othersEnded")
 
 
@@ -222,7 +222,7 @@ async def test_a_revoked_password_that_a_script_sets_again_gets_no_rights(restor
         await result(world)
     await result(world)
     assert not list_acl_names(world, "billing")
-    assert restored or "that Sluice didn't set for billing." in world.message(USER_KEY)
+    assert restored or "for billing that Sluice didn't create." in world.message(USER_KEY)
 
 
 async def test_another_team_that_takes_the_plain_name_keeps_what_it_has() -> None:
@@ -285,7 +285,7 @@ async def test_a_tool_that_keeps_putting_an_older_secret_back_is_reported_after_
         world.kubernetes.put(sealed)
         answer = await result(world)
     assert isinstance(answer, UserError)
-    assert "somebody else keeps changing Secret billing-kafka" in answer.message
+    assert "something else keeps changing Secret billing-kafka" in answer.message
     assert world.facts.count("LoginRotated") == 3
     annotate_user(world, "rotate" if where == "own" else "revoke", "2")
     assert works(world, await reconcile_user(world))
@@ -317,7 +317,7 @@ async def test_a_request_from_before_the_cluster_had_keys_is_never_carried_out(w
     annotate_user(world, "paused", "false")
     assert await reconcile_user(world) == first
     assert works(world, first)
-    assert "from a time when Sluice couldn't carry it out" in world.message(USER_KEY)
+    assert "made when Sluice couldn't carry it out" in world.message(USER_KEY)
     assert "revoke" not in world.status(USER_KEY)
     annotate_user(world, "revoke", "2")
     await reconcile_user(world)
@@ -350,7 +350,7 @@ async def test_a_former_certificate_in_use_is_named_with_its_expiry_and_counts_f
     await reconcile_user(world, days=244)
     await reconcile_user(world, days=120)
     assert list_former_logins(world)[0]["endsAtLatest"] == expiry
-    assert f"the login ends at {expiry}" in world.message(USER_KEY)
+    assert f"The login becomes invalid at {expiry}" in world.message(USER_KEY)
     assert (days_left(world, "not_after"), days_left(world, "renewal")) == (1, -120)
     await reconcile_user(world, days=1, minutes=1)
     assert world.events[-1][2].endswith("its certificate has expired, though 10.0.0.7 still used it")
@@ -371,7 +371,7 @@ async def test_the_expiry_of_a_user_in_trouble_is_measured_after_a_restart(troub
 async def test_another_namespace_can_not_throttle_a_principal_of_which_kafka_has_no_trace() -> None:
     world = make_external_world()
     put_user(world, "External", userName="CN=admin,O=Example", quotas={"consumerByteRate": 1})
-    assert "nothing shows that it belongs to namespace ns" in (await result(world)).message
+    assert "can't verify that it belongs to namespace ns" in (await result(world)).message
     assert list_known_names(world) == set()
 
 
@@ -384,4 +384,4 @@ async def test_such_a_user_that_was_accepted_before_stays_with_a_warning() -> No
     put_cluster(world, "external")
     await reconcile_user(world)
     assert list_acl_names(world, "billing") == {"bills", "bill"}
-    assert "a new one would be refused" in world.message(USER_KEY)
+    assert "a new User with the same spec would be rejected" in world.message(USER_KEY)

@@ -227,7 +227,7 @@ async def test_a_login_in_use_stays_until_the_longest_overlap_and_the_status_say
     assert lets_in(world, first)
     assert world.message(USER_KEY) == (
         "clients that still use billing will soon be refused. "
-        "the former login billing was recently used by 10.0.0.7 (last at 2026-03-08T12:00:00Z): restart that client"
+        "the previous login billing was recently used by 10.0.0.7 (last at 2026-03-08T12:00:00Z): restart that client"
         " with the present Secret, unless that is done; the login ends at 2026-03-09T12:00:00Z"
     )
     assert world.reasons.count("LoginEnding") == 1
@@ -260,7 +260,7 @@ async def test_a_login_is_not_unused_while_a_broker_is_silent_or_has_forgotten(w
     world.billing.mute = {2}
     await reconcile_user(world, days=3)
     assert "inUse" not in list_former_logins(world)[0]
-    assert "broker 2 doesn't report its use" in world.message(USER_KEY)
+    assert "broker 2 has not reported whether it is still in use" in world.message(USER_KEY)
     world.billing.mute, world.billing.started = set(), world.now
     await reconcile_user(world, hours=23)
     assert lets_in(world, first)
@@ -344,7 +344,7 @@ async def test_another_way_to_authenticate_is_a_rotation(world: World) -> None:
     assert "user.crt" in await apply_user(world, "TLS")
     assert lets_in(world, first)
     await apply_user(world, "External")
-    assert "stay valid from the time before this User had authentication: External" in world.message(USER_KEY)
+    assert "remain valid from before this User was changed to authentication: External" in world.message(USER_KEY)
 
 
 async def test_without_logins_in_the_cluster_nothing_changes_and_the_condition_says_why(world: World) -> None:

@@ -50,7 +50,9 @@ async def test_a_deleted_user_that_is_restored_does_not_get_its_revoked_login_ba
         world.kubernetes.put(backup)
         assert lets_in(world, await apply_user(world, way))
         assert not lets_in(world, leaked)
-        assert world.events[-1][2].endswith(f"the Secret had the login {leaked['username']}, which had ended")
+        assert world.events[-1][2].endswith(
+            f"the Secret contained the login {leaked['username']}, which was no longer valid"
+        )
 
 
 @both_ways

@@ -45,7 +45,7 @@ async def test_a_user_with_only_acls_comes_and_goes_beside_one_that_is_refused(r
     assert isinstance(error, KafkaRefusedError)
     assert words in error.message
     assert world.condition(plain) == ("True", "Ready")
-    assert ("refuses to show quotas" in world.message(plain)) == (restrict is deny and requests == QUOTAS)
+    assert ("doesn't let Sluice read quotas" in world.message(plain)) == (restrict is deny and requests == QUOTAS)
     assert {acl.principal for acl in world.acls} == {"User:plain"}
     assert not world.find_keys("Secret", CLUSTER.namespace), "a password that Kafka doesn't know would mislead"
     world.delete(plain)
@@ -130,5 +130,5 @@ async def test_a_password_for_a_port_that_sluice_uses_with_a_token_gets_a_warnin
     plain, scram = put_user(world, "plain", ACLS_ONLY), put_user(world, "scram", WITH_PASSWORD)
     await world.settle(plain, scram)
     assert world.condition(scram) == ("True", "Ready")
-    assert "Sluice logs in by AWS_MSK_IAM. Unless that port also takes SCRAM-SHA-512" in world.message(scram)
+    assert "itself logs in with AWS_MSK_IAM. If that port doesn't also accept SCRAM-SHA-512" in world.message(scram)
     assert "that port" not in world.message(plain)

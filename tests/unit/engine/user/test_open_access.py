@@ -92,9 +92,9 @@ async def test_if_it_can_not_be_told_nothing_is_created_and_the_message_says_wha
 @pytest.mark.parametrize(
     ("everybody", "login", "said"),
     [
-        (True, LOGIN, "only this User has ACLs on Topic orders, so all other clients are refused there"),
+        (True, LOGIN, "only this User has ACLs on Topic orders, so all other clients are denied access"),
         (False, LOGIN, None),
-        (True, None, "if this Kafka has allow.everyone.if.no.acl.found=true"),
+        (True, None, "If this Kafka cluster has allow.everyone.if.no.acl.found=true"),
     ],
 )
 async def test_a_user_whose_acls_lock_others_out_is_warned_of_it(

@@ -321,7 +321,7 @@ async def test_rights_that_can_not_be_taken_now_are_taken_later(world: World) ->
     world.kafka.unreachable = True
     result = await world.try_reconcile(key)
     assert isinstance(result, WaitingError)
-    assert "still has its rights" in result.message
+    assert "still has access to Kafka" in result.message
     world.kafka.unreachable = False
     await world.reconcile(key)
     assert world.acls == set()

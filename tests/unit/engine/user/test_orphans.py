@@ -63,7 +63,7 @@ async def test_a_user_that_was_deleted_while_its_cluster_was_gone_loses_access_a
     assert lets_in(world, leaver)
     assert await sweep(world, orphans, 1) == []
     assert (world.acls, world.kafka.quotas, read_secret(world)) == (set(), {}, {})
-    assert "was deleted while this cluster was gone" in world.events[-1][2]
+    assert "was deleted while this MessagingCluster didn't exist" in world.events[-1][2]
 
 
 async def test_a_user_that_comes_back_with_its_cluster_keeps_its_credentials(world, orphans):
@@ -89,7 +89,7 @@ async def test_logins_of_a_user_that_is_merely_missing_stay_and_are_named(world,
     assert await sweep(world, orphans, 1) == []
     world.delete(USER_KEY, force=True)
     (note,) = await sweep(world, orphans, 3)
-    assert "without a User for billing" in note
+    assert "ACLs for billing, but no User" in note
     assert lets_in(world, first)
     assert world.reasons == ["PrincipalWithoutUser"]
 

@@ -98,7 +98,7 @@ async def test_a_deleted_secret_and_a_lifetime_leave_name_and_password_alone(whe
         put_own_cluster(world, keys={"users": {"passwordLifetime": "1d"}})
     assert works(world, await reconcile_user(world, days=3))
     assert list_logins(world, "first") == ["billing"]
-    assert ("no effect of the cluster's keys.users.passwordLifetime" in world.message(USER_KEY)) == (where == "own")
+    assert ("the cluster's keys.users.passwordLifetime has no effect" in world.message(USER_KEY)) == (where == "own")
 
 
 @with_keys
@@ -106,7 +106,7 @@ async def test_a_request_to_rotate_is_answered_with_the_way_to_do_it(where: str)
     world = await bring(where)
     annotate_user(world, "rotate")
     assert (await reconcile_user(world))["username"] == "billing"
-    assert "Write a new one into key password of Secret vault" in world.message(USER_KEY)
+    assert "Write a new password into key password of Secret vault" in world.message(USER_KEY)
 
 
 @with_keys
@@ -159,7 +159,7 @@ async def test_revoked_passwords_are_refused_until_there_is_a_new_one(where: str
     write(world, "second")
     await reconcile_user(world)
     annotate_user(world, "revoke")
-    assert "PasswordRevoked: the credentials from before the request to revoke have ended" in await read_refusal(world)
+    assert "PasswordRevoked: this User's previous credentials have been revoked" in await read_refusal(world)
     if then != "restart":
         world.delete(USER_KEY, force=then == "restore")
         await reconcile_user(world)
@@ -281,8 +281,8 @@ async def test_a_record_that_kafka_cannot_store_is_named_and_keeps_no_revocation
     world = await bring(where)
     fail_records(world, "UNKNOWN_SERVER_ERROR")
     annotate_user(world, "revoke")
-    assert "the credentials from before the request to revoke have ended" in await read_refusal(world)
-    assert any("only this User's status records its revoked passwords" in message for *_, message in world.events)
+    assert "this User's previous credentials have been revoked" in await read_refusal(world)
+    assert any("recorded only in this User's status" in message for *_, message in world.events)
     write(world, "second")
     assert works(world, await reconcile_user(world))
 

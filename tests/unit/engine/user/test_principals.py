@@ -145,7 +145,7 @@ async def test_the_status_names_members_that_were_not_restarted_and_says_what_it
     join_group(world, "billing", "10.0.0.7")
     second = await annotate_and_reconcile(world)
     assert await annotate_and_reconcile(world, value="2", days=5) == second
-    assert "the rotation waits" in world.message(USER_KEY)
+    assert "the rotation is postponed" in world.message(USER_KEY)
     assert "a member of group billing at 10.0.0.7. Kafka doesn't show" in world.message(USER_KEY)
     objects = [parse(world.get(key)) for key in (USER_KEY, CLUSTER)]
     assert "was recently used" in (explain_refused_request(objects[0], objects[1], revoke=False) or "")

@@ -76,7 +76,7 @@ async def test_a_new_acl_that_kafka_refuses_takes_no_former_one_away() -> None:
     world = World()
     world.add_acls({acl("Read")})
     world.kafka.refuses["CreateAcls"] = "INVALID_REQUEST"
-    with pytest.raises(KafkaRefusedError, match="the former ACLs") as caught:
+    with pytest.raises(KafkaRefusedError, match="the old ACLs") as caught:
         await change(world, {acl("Write")})
     assert caught.value.code == "INVALID_REQUEST"
     assert world.acls == {acl("Read")}

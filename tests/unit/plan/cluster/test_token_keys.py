@@ -62,7 +62,7 @@ def test_an_answer_without_usable_keys_is_refused(answer: bytes | str) -> None:
     [
         ({"issuer": f"{ISSUER}/", "jwks_uri": ISSUER}, f"names the issuer {ISSUER}/, which differs"),
         ({"issuer": ISSUER, "jwks_uri": "http://login.example.com"}, "begins with https://"),
-        ({}, "names no issuer"),
+        ({}, "doesn't specify an issuer"),
     ],
 )
 def test_discovery_has_to_be_of_the_same_issuer_and_lead_to_https(document: dict[str, str], why: str) -> None:

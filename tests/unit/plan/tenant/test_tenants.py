@@ -273,7 +273,7 @@ def test_a_tenant_can_not_point_its_share_group_to_the_dead_letters_of_another()
 
 
 def test_a_principal_with_credentials_from_elsewhere_is_for_the_owner_and_for_tenants() -> None:
-    assert "nothing shows that it belongs" in refusal(body("User", "other", "admin", authentication="External"))
+    assert "can't verify that it belongs" in refusal(body("User", "other", "admin", authentication="External"))
     for namespace in ("shop", "kafka"):
         assert not list_refusals(
             body("User", namespace, authentication="External"), None, ClusterView(cluster(TENANTS))

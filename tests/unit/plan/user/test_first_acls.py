@@ -68,5 +68,5 @@ def test_the_name_to_ask_about_has_no_acls() -> None:
 
 def test_a_warning_names_each_resource_once() -> None:
     found = lockout_warning({acl("orders"), acl("bill", "Prefixed", "Group")}, certain=True)
-    assert "only this User has ACLs on Group bill*, Topic orders, so all other clients are refused there" in found
+    assert "only this User has ACLs on Group bill*, Topic orders, so all other clients are denied access" in found
     assert lockout_warning((), certain=True) == ""

@@ -28,8 +28,8 @@ def files_view(files: ListenerFiles, now: datetime) -> KeysView:
     problems = [
         Problem(
             Reason.CERTIFICATES_NOT_LOADED,
-            f"{node} hasn't loaded its new certificates: {files.failures[node]}. Look for the cause in the log of its "
-            f"pod. A restart loads them too: delete pod {names.pod(node)}",
+            f"{node} hasn't loaded its new certificates: {files.failures[node]}. Check its pod's log for the cause. "
+            f"To load the certificates with a restart instead, delete pod {names.pod(node)}",
             waiting=True,
         )
         for node, since in unloaded.items()
@@ -50,4 +50,4 @@ def read_unloaded_since(stored: BrokerSecret, now: datetime) -> datetime:
 def describe_loading_brokers(files: ListenerFiles) -> str | None:
     """A status message on brokers that haven't loaded their new certificates; None if all have."""
     unloaded = [stored.node for stored in files.all() if not stored.loaded]
-    return f"{name_items('broker', unloaded, 'load')} new certificates" if unloaded else None
+    return f"{name_items('broker', unloaded, 'are')} loading new certificates" if unloaded else None

@@ -92,17 +92,22 @@ def plan_ca_handover(
     announced_at = present.announced_at if present.announced == wanted else None
     if announced_at is None and unaware:
         waiting = replace(present, announced=None, announced_at=None)
-        return Handover(waiting, under_way=f"{name_items('Secret', unaware, 'get')} the new CA")
+        return Handover(waiting, under_way=f"waiting for {name_items('Secret', unaware)} to receive the new CA")
     waiting = replace(present, announced=wanted, announced_at=announced_at or now)
     signs_at = min((announced_at or now) + overlap, last_moment)
     if now < signs_at:
         return Handover(
             waiting,
             signs_at,
-            f"the new CA signs from {format_time(signs_at)} on: clients must read ca.crt again before that",
+            f"the new CA starts signing certificates at {format_time(signs_at)}. Clients must reload ca.crt before "
+            "then",
         )
     if behind := [broker.name for broker in brokers if not broker.loaded or wanted not in broker.trusts]:
-        return Handover(waiting, signs_at, f"the new CA signs as soon as {name_items('broker', behind, 'trust')} it")
+        return Handover(
+            waiting,
+            signs_at,
+            f"the new CA starts signing certificates as soon as {name_items('broker', behind, 'trust')} it",
+        )
     return _finish(wanted, signing.former, brokers)
 
 
@@ -110,5 +115,8 @@ def _finish(authority: str, former: frozenset[str], brokers: Sequence[BrokerKeys
     behind = [broker.name for broker in brokers if not broker.loaded or broker.issuer != authority]
     if not former or not behind:
         return Handover(Signer(authority))
-    waits = f"the former CA is dropped as soon as {name_items('broker', behind, 'present')} a certificate of the new CA"
+    waits = (
+        f"the previous CA will be removed as soon as {name_items('broker', behind, 'present')} a certificate from "
+        "the new CA"
+    )
     return Handover(Signer(authority, former), under_way=waits)

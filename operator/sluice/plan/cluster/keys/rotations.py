@@ -23,10 +23,10 @@ _KEPT: Final = 10
 """Rotations that can wait for the audit log."""
 _LONGEST_REASON: Final = 1000
 _TOO_EARLY: Final = "it was set before the cluster had status.keys. Give it a new value, or remove it"
-_EXTERNAL: Final = "Sluice doesn't have the certificates of an external cluster. Remove the annotation"
+_EXTERNAL: Final = "Sluice doesn't manage the certificates of an external cluster. Remove the annotation"
 _WITHOUT_KEYS: Final = (
-    "requests need spec.keys. Set keys: {}, wait until the cluster has status.keys, and then give the annotation a"
-    " new value"
+    "rotation requests require spec.keys. Set keys: {}, wait until the cluster has status.keys, and then give the "
+    "annotation a new value"
 )
 
 
@@ -160,7 +160,7 @@ def describe_ignored_requests(
         reasons = dict.fromkeys(asked, _EXTERNAL if external else _WITHOUT_KEYS)
     else:
         reasons = {key: status.of(key).refused or "" for key in asked if status.of(key).request == asked[key]}
-    return [f"no effect of the annotation {subject.annotation}: {why}" for subject, why in reasons.items() if why]
+    return [f"the annotation {subject.annotation} has no effect: {why}" for subject, why in reasons.items() if why]
 
 
 def open_rotation_request(

@@ -93,7 +93,10 @@ def test_a_broker_that_is_down_is_named_and_waited_for_until_the_present_ca_is_a
     brokers = [keys("a", trusts="AB"), keys("b", trusts="AB", loaded=False)]
     record = Signer("A", announced="B", announced_at=NOW - OVERLAP)
     waiting = plan_ca_handover("B", record, brokers, unaware=(), overlap=OVERLAP, last_moment=FAR, now=NOW)
-    assert (waiting.signer, waiting.under_way) == (record, "the new CA signs as soon as broker b trusts it")
+    assert (waiting.signer, waiting.under_way) == (
+        record,
+        "the new CA starts signing certificates as soon as broker b trusts it",
+    )
     forced = plan_ca_handover("B", record, brokers, unaware=(), overlap=OVERLAP, last_moment=NOW, now=NOW)
     assert forced.signer == Signer("B", frozenset("A"))
 
