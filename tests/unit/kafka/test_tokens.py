@@ -132,7 +132,7 @@ async def test_a_server_that_wants_the_secret_in_the_form_gets_it_there():
         ),
         (400, {"error": "invalid_scope"}, "correct the scope"),
         (307, {}, "status 307 and no token: check the URL"),
-        (503, [SECRET], "status 503 and no token: Sluice retries"),
+        (503, [SECRET], "status 503 and no token: Sluice will retry"),
         (200, {"id_token": "hidden"}, "status 200 and no token"),
         (200, {"access_token": "hidden" * 100_000}, "more than 256 KiB"),
         (200, {"access_token": build_jwt(exp=1)}, "check the clocks of both"),

@@ -157,7 +157,7 @@ async def _read_password(context: Context, user: User, source: SecretKeyReferenc
         raise _wait_for_password(user, f"Secret {source.name} doesn't exist in this namespace: create it")
     if user_of(body) or (body["metadata"].get("labels") or {}).get(labels.MANAGED_BY) == "sluice":
         message = (
-            f"spec.passwordSecretRef refers to Secret {source.name}, which Sluice manages: use a Secret of your own"
+            f"spec.passwordSecretRef refers to Secret {source.name}, which Sluice writes: use a Secret of your own"
         )
         raise UserError(Reason.INVALID_SPEC, message, REREAD_SECONDS)
     if source.key not in (data := body.get("data") or {}):

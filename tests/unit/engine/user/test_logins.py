@@ -227,8 +227,8 @@ async def test_a_login_in_use_stays_until_the_longest_overlap_and_the_status_say
     assert lets_in(world, first)
     assert world.message(USER_KEY) == (
         "clients that still use billing will soon be refused. "
-        "the previous login billing was recently used by 10.0.0.7 (last at 2026-03-08T12:00:00Z): restart that client"
-        " with the present Secret, unless that is done; the login ends at 2026-03-09T12:00:00Z"
+        "the previous login billing was recently used by 10.0.0.7 (last at 2026-03-08T12:00:00Z). If you haven't"
+        " already, restart that client with the current Secret. The login becomes invalid at 2026-03-09T12:00:00Z"
     )
     assert world.reasons.count("LoginEnding") == 1
     world.billing.used["billing"] = world.now + timedelta(days=1)
@@ -251,7 +251,7 @@ async def test_of_three_pods_the_two_that_have_not_switched_are_named_before_the
     await reconcile_user(world, days=1)
     assert [one["address"] for one in list_former_logins(world)[0]["clients"]] == ["10.0.0.8", "10.0.0.9"]
     await reconcile_user(world, days=1)
-    assert world.events[-1][2].endswith("is over, though 10.0.0.8, 10.0.0.9 still used it")
+    assert world.events[-1][2].endswith("has passed, though 10.0.0.8, 10.0.0.9 still used it")
 
 
 async def test_a_login_is_not_unused_while_a_broker_is_silent_or_has_forgotten(world: World) -> None:
@@ -276,7 +276,7 @@ async def test_no_login_is_handed_out_before_every_broker_has_it(world: World, w
     for _ in range(3):
         error = await world.try_reconcile(USER_KEY)
         assert isinstance(error, WaitingError)
-        assert error.message.startswith("broker 1 doesn't confirm the new login billing~")
+        assert error.message.startswith("broker 1 has not yet confirmed the new login billing~")
     assert (read_secret(world), what in world.status(USER_KEY)) == (first, False)
     assert lets_in(world, first) == (what == "rotate")
     assert len(list_valid_logins(world, "billing") - {"billing"}) == 1
@@ -336,7 +336,7 @@ async def test_a_revocation_does_not_wait_for_the_audit_log_which_gets_it_later(
     world.kafka.refuses.clear()
     await reconcile_user(world)
     assert world.facts == ["LoginRotated", "LoginsRevoked"]
-    assert world.events[-1][2].startswith("all logins of User:billing were revoked at the request of ann, and it got")
+    assert world.events[-1][2].startswith("all logins of User:billing were revoked at the request of ann, and Sluice")
 
 
 async def test_another_way_to_authenticate_is_a_rotation(world: World) -> None:

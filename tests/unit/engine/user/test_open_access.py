@@ -85,7 +85,7 @@ async def test_if_it_can_not_be_told_nothing_is_created_and_the_message_says_wha
     asking: OpenAccess, world: World
 ) -> None:
     set_password(world, USER, "another")
-    with pytest.raises(KafkaUnreachableError, match="Make sure that users can log in by SCRAM-SHA-512 at kafka:9094"):
+    with pytest.raises(KafkaUnreachableError, match="Make sure that users can log in with SCRAM-SHA-512 at kafka:9094"):
         await find_locked(asking, world, ORDERS)
 
 

@@ -171,7 +171,7 @@ async def test_revoked_passwords_are_refused_until_there_is_a_new_one(where: str
     world.restart()
     for password in ("second", "first"):
         write(world, password)
-        assert "key password of Secret vault has a password that was revoked" in await read_refusal(world)
+        assert "key password of Secret vault contains a password that was revoked" in await read_refusal(world)
         assert not list_logins(world, password)
     write(world, "third")
     secret = await reconcile_user(world)

@@ -146,7 +146,7 @@ async def test_the_status_names_members_that_were_not_restarted_and_says_what_it
     second = await annotate_and_reconcile(world)
     assert await annotate_and_reconcile(world, value="2", days=5) == second
     assert "the rotation is postponed" in world.message(USER_KEY)
-    assert "a member of group billing at 10.0.0.7. Kafka doesn't show" in world.message(USER_KEY)
+    assert "a member of group billing at 10.0.0.7. Sluice can't see" in world.message(USER_KEY)
     objects = [parse(world.get(key)) for key in (USER_KEY, CLUSTER)]
     assert "was recently used" in (explain_refused_request(objects[0], objects[1], revoke=False) or "")
     world.kafka.leave("billing")
@@ -173,7 +173,7 @@ async def test_the_secret_stays_while_a_broker_lacks_the_rights(world: World, mo
     annotate_user(world, "rotate")
     delay_acls(world.kafka, {2: 1000})
     monkeypatch.setattr("sluice.engine.user.propagation.ACL_SECONDS", 0.01)
-    assert "broker 2 doesn't confirm" in (await world.try_reconcile(USER_KEY)).message
+    assert "broker 2 has not yet confirmed" in (await world.try_reconcile(USER_KEY)).message
     assert read_secret(world) == first
     world.billing.annotations = {}
     await apply_user(world, **SPEC)
@@ -236,7 +236,7 @@ async def test_somebody_elses_user_that_is_named_like_a_principal_is_never_touch
     set_password(world, name, "theirs")
     world.kafka.store_acl(AclBinding("Topic", "salaries", "Literal", f"User:{name}", "*", "Read", "Allow"))
     await annotate_and_reconcile(world)
-    assert f"passwords or rights that Sluice didn't set for {name}" in world.message(USER_KEY)
+    assert f"passwords or ACLs for {name} that Sluice didn't create" in world.message(USER_KEY)
     await reconcile_user(world, days=2)
     await annotate_and_reconcile(world, "revoke")
     world.merge(SECRET_KEY, {"data": encode_secret_data({"username": name, "password": "mine"})})

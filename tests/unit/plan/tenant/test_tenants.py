@@ -220,7 +220,7 @@ def test_who_changes_the_list_is_told_what_does_not_fit_it() -> None:
     objects = [body("Topic", "shop", f"t{number}") for number in range(12)] + [body("Topic", "shop", "shop.a")]
     new = cluster_body(allowed="shop")
     told = warn_of_tenant_changes(new, cluster_body({}), objects)
-    assert told[0].startswith("spec.tenants has billing, which spec.allowedNamespaces doesn't allow")
+    assert told[0].startswith("spec.tenants lists billing, which spec.allowedNamespaces doesn't allow")
     assert told[1].startswith("Topic shop/t0 uses topic t0")
     assert told[-1].startswith("12 objects use names outside")
     assert warn_of_tenant_changes(new, new, objects) == []

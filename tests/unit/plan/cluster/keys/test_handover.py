@@ -105,7 +105,7 @@ def test_the_overlap_begins_only_when_the_secrets_of_users_have_the_new_ca() -> 
     step = plan_ca_handover(
         "B", Signer("A"), [], unaware=["shop/billing-kafka"], overlap=OVERLAP, last_moment=FAR, now=NOW
     )
-    assert (step.signs_at, step.under_way) == (None, "Secret shop/billing-kafka gets the new CA")
+    assert (step.signs_at, step.under_way) == (None, "waiting for Secret shop/billing-kafka to receive the new CA")
 
 
 def test_without_a_record_a_ca_signs_only_if_brokers_have_no_certificates_of_another() -> None:
