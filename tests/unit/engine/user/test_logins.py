@@ -234,7 +234,7 @@ async def test_a_login_in_use_stays_until_the_longest_overlap_and_the_status_say
     world.billing.used["billing"] = world.now + timedelta(days=1)
     await reconcile_user(world, days=1)
     assert not lets_in(world, first)
-    assert world.events[-1][2].endswith("maxOverlap of 7d is over, though 10.0.0.7 still used it")
+    assert world.events[-1][2].endswith("maxOverlap of 7d has passed, though 10.0.0.7 still used it")
 
 
 async def test_of_three_pods_the_two_that_have_not_switched_are_named_before_their_login_ends(
@@ -352,7 +352,7 @@ async def test_without_logins_in_the_cluster_nothing_changes_and_the_condition_s
     annotate_user(world, "revoke")
     assert await reconcile_user(world, days=2) == first
     assert world.message(USER_KEY).startswith(
-        "no effect of spec.keys and the annotation sluice.dev/revoke: MessagingCluster demo has no spec.keys"
+        "setting spec.keys and the annotation sluice.dev/revoke has no effect: MessagingCluster demo has no spec.keys"
     )
     put_own_cluster(world, logins=False, keys={})
     assert await reconcile_user(world) == first

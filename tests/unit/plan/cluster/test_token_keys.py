@@ -60,7 +60,7 @@ def test_an_answer_without_usable_keys_is_refused(answer: bytes | str) -> None:
 @pytest.mark.parametrize(
     ("document", "why"),
     [
-        ({"issuer": f"{ISSUER}/", "jwks_uri": ISSUER}, f"names the issuer {ISSUER}/, which differs"),
+        ({"issuer": f"{ISSUER}/", "jwks_uri": ISSUER}, f"specifies the issuer {ISSUER}/, which differs"),
         ({"issuer": ISSUER, "jwks_uri": "http://login.example.com"}, "begins with https://"),
         ({}, "doesn't specify an issuer"),
     ],

@@ -41,8 +41,8 @@ def test_each_client_is_named_once_with_its_latest_connection_at_any_broker() ->
     assert ages(verdict) == [("c", 0), ("a", 1), ("b", 20)]
     assert (verdict.login.last_client, verdict.login.more_clients) == ("c", None)
     assert (
-        f"was recently used by a, c (last at {format_time(verdict.login.last_used)}): restart those clients"
-        in verdict.note
+        f"was recently used by a, c (last at {format_time(verdict.login.last_used)}). "
+        "If you haven't already, restart those clients" in verdict.note
     )
 
 
@@ -65,6 +65,6 @@ def test_a_client_that_is_connected_displaces_one_that_has_left() -> None:
     verdict = judged(report("0 late"), before=judged(report(*MANY[:-1])).login, minutes=30)
     assert (ages(verdict)[0], verdict.login.more_clients) == (("late", -30), True)
     assert (
-        f"was recently used by late (last at {format_time(verdict.login.last_used)}): restart that client"
-        in verdict.note
+        f"was recently used by late (last at {format_time(verdict.login.last_used)}). "
+        "If you haven't already, restart that client" in verdict.note
     )
