@@ -1,4 +1,4 @@
-# Kafkas that take tokens: docs/guides/external-cluster.md#log-in-with-tokens
+# Kafka clusters that accept tokens: docs/guides/external-cluster.md#authenticate-with-tokens
 apiVersion: v1
 kind: Secret
 metadata:

@@ -30,7 +30,7 @@ def says_read_only(body: Mapping[str, Any] | None) -> bool:
 
 def describe_external_cluster(cluster: Cluster, brokers: int) -> str:
     """The ``Ready`` message of a healthy external cluster."""
-    message = format_count(brokers, "broker", "answer")
+    message = f"{format_count(brokers, 'broker', 'are')} reachable"
     if is_read_only(cluster):
         message += ". The cluster is read-only, so Sluice doesn't change anything in it"
     return message

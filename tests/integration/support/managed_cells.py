@@ -115,7 +115,7 @@ class Cells:
         spec: dict[str, Any] = {"external": {"bootstrapServers": [self.relay.bootstrap], "readOnly": read_only}}
         spec["probe"] = {"intervalSeconds": 20}
         key = await self.here.apply("MessagingCluster", self.name, spec)
-        assert (await self._reach(key, ["Ready"]))["message"].startswith("1 broker answers")
+        assert (await self._reach(key, ["Ready"]))["message"].startswith("1 broker is reachable")
 
     async def ask_doctor(self, *options: str) -> str:
         return (await sluice(self.kubeconfig, "doctor", self.name, "-n", self.here.namespace, *options))[1]
