@@ -64,7 +64,7 @@ def is_selected(select, record, unevaluated=None):
 
 
 def _name_cause(error, record):
-    """The cause in "Records that can't be evaluated" of docs/guides/replay-select.md."""
+    """The cause in "Causes of evaluation errors" of docs/reference/expressions.md."""
     if isinstance(error, ValueError):
         return "SchemaMismatch" if isinstance(error, _NoFrameError) else "NotJSON"
     if isinstance(error, KeyError):
