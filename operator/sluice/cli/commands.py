@@ -302,7 +302,11 @@ def rotate_cluster(
         ),
     ] = False,
     wait: Annotated[
-        bool, typer.Option("--wait", help="Also wait until the old CA is removed and all restarts have finished.")
+        bool,
+        typer.Option(
+            "--wait",
+            help="Also wait until the brokers use the new listeners' CA, and until all restarts have finished.",
+        ),
     ] = False,
     reason: Why = "",
     timeout: Seconds = 180,
