@@ -49,8 +49,8 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
@@ -74,7 +74,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   prefixes:
-                    description: Beginnings of names in Kafka, without a wildcard, such as `shop.`.
+                    description: Prefixes of topic names in Kafka, without a wildcard, such as `shop.`.
                     items:
                       maxLength: 249
                       minLength: 1
@@ -87,15 +87,15 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   selector:
-                    description: Labels of Topics, in all namespaces that the cluster allows.
+                    description: Selects Topic objects by their labels, in all namespaces that the cluster allows.
                     properties:
                       matchLabels:
                         additionalProperties:
                           type: string
-                        description: Labels with these values.
+                        description: Labels that an object must have, with exactly these values.
                         type: object
                       matchExpressions:
-                        description: Further conditions, all of which have to hold.
+                        description: Label selector requirements. An object must meet all of them.
                         items:
                           description: A condition on one label.
                           properties:
@@ -106,7 +106,7 @@ spec:
                               description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                               type: string
                             values:
-                              description: Values for `In` and `NotIn`.
+                              description: Values to compare with, if the operator is `In` or `NotIn`.
                               items:
                                 type: string
                               type: array
@@ -126,7 +126,7 @@ spec:
                 properties:
                   url:
                     description: 'Bucket and prefix: `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`.
-                      The prefix belongs to this archive alone.'
+                      Nothing else may use the prefix.'
                     maxLength: 500
                     type: string
                     x-kubernetes-validations:
@@ -136,7 +136,7 @@ spec:
                   endpoint:
                     maxLength: 500
                     type: string
-                    description: Address of the server, if it isn't the cloud's own.
+                    description: Address of the storage service, if it isn't the cloud provider's default.
                     x-kubernetes-validations:
                     - rule: self.matches('^https?://[a-zA-Z0-9._:\\[\\]-]+(/[a-zA-Z0-9._/-]*)?$')
                       message: a server's address has to be a URL such as https://example.com:9000
@@ -149,9 +149,9 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
-                    description: Secret with credentials that may read, list and create objects. Without it, the writer uses
-                      the identity of `template.serviceAccountName`, and the operator its own, if the chart's `cloudIdentity.namespaces`
-                      lists this namespace.
+                    description: Secret with credentials that may read, list and create objects. If it is unset, the archive
+                      writer uses the cloud identity of `template.serviceAccountName`. The operator then uses its own identity,
+                      provided that the Helm value `cloudIdentity.namespaces` lists this namespace.
                   operatorSecretName:
                     maxLength: 253
                     minLength: 1
@@ -159,7 +159,8 @@ spec:
                     description: 'Secret with credentials that may also delete objects. Only the operator reads it. Default:
                       `secretName`.'
                   caSecretRef:
-                    description: CA certificate of `endpoint` in PEM, if it isn't a public one.
+                    description: CA certificate of `endpoint` in PEM format, if a private CA is used. It is trusted in addition
+                      to the system's CAs. S3 requests for object versions and locks trust only this CA.
                     properties:
                       name:
                         description: Name of the Secret.
@@ -185,18 +186,18 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
-                    description: 'Secret with the root key: 32 random bytes in base64, under any name. During a rotation it
-                      has two keys.'
+                    description: Secret that contains the root key (32 random bytes in base64) under any name. During a rotation,
+                      it contains two keys.
                   confirmedCopy:
                     maxLength: 64
                     minLength: 1
                     type: string
-                    description: Fingerprint of the key in the Secret that Sluice writes with. By setting it you confirm that
-                      a copy of this key exists outside of this Kubernetes. Until then nothing is written, and `Ready` tells
-                      the fingerprint. Changing it rotates the root key.
+                    description: Fingerprint of the root key in the Secret that Sluice encrypts with. By setting it, you confirm
+                      that you have a copy of this key outside this Kubernetes cluster. Until then, nothing is archived, and
+                      the `Ready` condition shows the fingerprint. Changing the value rotates the root key.
                   vault:
-                    description: A key in Vault or OpenBao, instead of a Secret. A new value of the annotation `sluice.dev/rotate`
-                      rotates it.
+                    description: Stores the root key in Vault or OpenBao instead of a Secret. To rotate the key, set the `sluice.dev/rotate`
+                      annotation to a new value.
                     properties:
                       address:
                         description: Address of the server, such as `https://vault.example.com:8200`.
@@ -206,7 +207,7 @@ spec:
                         - rule: self.matches('^https?://[a-zA-Z0-9._:\\[\\]-]+(/[a-zA-Z0-9._/-]*)?$')
                           message: a server's address has to be a URL such as https://example.com:9000
                       secretName:
-                        description: Secret whose key `token` has a token for the server.
+                        description: Secret that contains a Vault token in the key `token`.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -221,7 +222,7 @@ spec:
                         maxLength: 200
                         pattern: ^[a-zA-Z0-9_/-]+$
                         type: string
-                        description: Namespace in the server, if it has any.
+                        description: Vault namespace, if the server uses namespaces.
                       keyPrefix:
                         description: Sluice creates and owns the transit key `<keyPrefix>-<archive id>`.
                         maxLength: 63
@@ -230,7 +231,8 @@ spec:
                         - rule: self.matches('^[a-zA-Z0-9_-]+$')
                           message: keyPrefix may have only letters, digits and the characters "_" "-"
                       caSecretRef:
-                        description: CA certificate of `address` in PEM, if it isn't a public one.
+                        description: CA certificate of `address` in PEM format, if a private CA is used. It is trusted in
+                          addition to the system's CAs.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -252,44 +254,47 @@ spec:
                 x-kubernetes-validations:
                 - message: 'encryption needs one root key: set either secretName or vault'
                   rule: has(self.secretName) != has(self.vault)
-                - message: 'confirmedCopy is for a root key in a Secret: remove it, since Vault keeps the key'
+                - message: 'confirmedCopy only applies to a root key in a Secret: remove it, because Vault stores the key'
                   rule: '!has(self.confirmedCopy) || !has(self.vault)'
               keep:
-                description: How long records and restore points stay in the archive, such as `400d`. A record stays until
-                  the last restore point that has it expires.
+                description: How long records and restore points are kept in the archive, such as `400d`. A record is kept
+                  until the last restore point that includes it expires.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
-                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
+                    days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d for
+                    six months'
               lateAfter:
-                description: Age of the newest restore point from which the Archive isn't `Ready`. The alert `SluiceArchiveBehind`
-                  fires eight minutes later. A partition with an open transaction may be 15 minutes older.
+                description: The Archive stops being `Ready` when its newest restore point is older than this. The `SluiceArchiveBehind`
+                  alert fires eight minutes later. A partition with an open transaction may be an additional 15 minutes behind.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
-                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
+                    days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d for
+                    six months'
               lock:
-                description: Locks each object for `keep`, in an S3 bucket with Object Lock. With `Compliance` nobody can
-                  delete it earlier; with `Governance`, users with a special right can.
+                description: Locks each object for the `keep` period, in an S3 bucket with Object Lock. With `Compliance`,
+                  nobody can delete an object earlier. With `Governance`, users with a special permission can.
                 enum:
                 - Compliance
                 - Governance
                 type: string
               verify:
-                description: Decrypts and checks the whole archive on a schedule. A new value of the annotation `sluice.dev/verify`
-                  does it once.
+                description: Decrypts and checks the whole archive on a schedule. To verify it once, set the `sluice.dev/verify`
+                  annotation to a new value.
                 properties:
                   schedule:
-                    description: When a verification begins, as in cron and in UTC, such as `0 3 * * 0`.
+                    description: Cron schedule for verifications, in UTC, such as `0 3 * * 0`.
                     maxLength: 100
                     type: string
                     x-kubernetes-validations:
                     - rule: self.matches('^[ \\t\\n\\f\\r]*([^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]+){4}[^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]*$')
-                      message: 'schedule has to be five fields as in cron: minute, hour, day of month, month, day of week'
+                      message: 'schedule must be a cron expression with five fields: minute, hour, day of month, month, day
+                        of week'
                 required:
                 - schedule
                 type: object
@@ -303,34 +308,35 @@ spec:
                 minItems: 1
                 type: array
                 description: All regions in which the bucket stores data. A Topic with `spec.residency` is archived only if
-                  that lists all of them.
+                  its residency lists all of these regions.
                 x-kubernetes-list-type: set
               allowShorterKeep:
                 maxLength: 32
                 type: string
-                description: Consent to shorten `keep` to this very value, which deletes older records.
+                description: To confirm a shorter `keep`, which deletes older records, set this field to the same value.
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
-                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
+                    days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d for
+                    six months'
               allowTakeoverFrom:
                 maxLength: 64
                 minLength: 1
                 type: string
-                description: Consent to go on with an archive that has so far followed the Kafka with this cluster id. That
-                  Kafka's writer stops.
+                description: To take over an archive that another Kafka cluster has written so far, set this field to that
+                  cluster's id. That cluster's archive writer then stops.
               template:
-                description: Additions to the pods of the writer, of maintenance, and of a restore's workers.
+                description: Settings for the pods of the archive writer, maintenance Jobs and restore workers.
                 properties:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Further labels.
+                    description: Additional labels.
                     type: object
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Further annotations.
+                    description: Additional annotations.
                     type: object
                   nodeSelector:
                     additionalProperties:
@@ -347,7 +353,7 @@ spec:
                           description: Key of the taint. If empty, all keys match.
                         operator:
                           type: string
-                          description: How key and value are compared; `Equal` unless set.
+                          description: How the key and the value are compared. Defaults to `Equal`.
                         value:
                           type: string
                           description: Value of the taint.
@@ -356,14 +362,15 @@ spec:
                           description: Effect of the taint. If empty, all effects match.
                         tolerationSeconds:
                           type: integer
-                          description: Seconds for which `NoExecute` is tolerated; forever unless set.
+                          description: How many seconds the pod tolerates a `NoExecute` taint. By default, there is no limit.
                           format: int64
                       type: object
                     type: array
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
+                      nodes.
                   topologySpreadConstraints:
                     description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
                       different zones.
@@ -371,25 +378,25 @@ spec:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
                         maxSkew:
-                          description: How unevenly pods may be spread.
+                          description: Largest permitted difference between the numbers of pods in two domains.
                           type: integer
                           format: int64
                         topologyKey:
-                          description: Label of Kubernetes nodes over whose values pods are spread.
+                          description: Label of Kubernetes nodes. Each of its values is a domain over which pods are spread.
                           type: string
                         whenUnsatisfiable:
                           description: '`DoNotSchedule` or `ScheduleAnyway`.'
                           type: string
                         labelSelector:
-                          description: Pods that are counted.
+                          description: Selects the pods that are counted in each domain.
                           properties:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels with these values.
+                              description: Labels that an object must have, with exactly these values.
                               type: object
                             matchExpressions:
-                              description: Further conditions, all of which have to hold.
+                              description: Label selector requirements. An object must meet all of them.
                               items:
                                 description: A condition on one label.
                                 properties:
@@ -400,7 +407,7 @@ spec:
                                     description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values to compare with, if the operator is `In` or `NotIn`.
                                     items:
                                       type: string
                                     type: array
@@ -420,7 +427,8 @@ spec:
                           format: int64
                         nodeAffinityPolicy:
                           type: string
-                          description: '`Honor` or `Ignore` node affinity.'
+                          description: Whether the pod's node affinity is respected (`Honor`) or not (`Ignore`) when domains
+                            are counted.
                         nodeTaintsPolicy:
                           type: string
                           description: '`Honor` or `Ignore` taints.'
@@ -448,36 +456,35 @@ spec:
                     properties:
                       runAsNonRoot:
                         type: boolean
-                        description: 'Can only be `true`: Sluice runs nothing as root.'
+                        description: Must be `true`, because Sluice runs nothing as root.
                       runAsUser:
                         maximum: 2147483647
                         minimum: 1
                         type: integer
-                        description: User that runs the containers, and owns the files on the volumes; 1001 unless set. OpenShift
-                          may require one from the namespace's range.
+                        description: User that runs the containers and owns the files on the volumes. Defaults to 1001. OpenShift
+                          may require a user from the namespace's range.
                         format: int32
                       runAsGroup:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
-                        description: Group of the user that runs the containers; 1001 unless set.
+                        description: Group of the user that runs the containers. Defaults to 1001.
                         format: int32
                       fsGroup:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
-                        description: Group that the volumes belong to; 1001 unless set.
+                        description: Group that owns the volumes. Defaults to 1001.
                         format: int32
                       fsGroupChangePolicy:
                         type: string
-                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
-                          unless set.
+                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`. Defaults to `OnRootMismatch`.
                       supplementalGroups:
                         items:
                           type: integer
                           format: int64
                         type: array
-                        description: Further groups of the user that runs the containers.
+                        description: Additional groups of the user that runs the containers.
                       supplementalGroupsPolicy:
                         type: string
                         description: Whether the groups that the image defines for the user apply as well.
@@ -491,11 +498,11 @@ spec:
                         description: SELinux labels.
                       seLinuxChangePolicy:
                         type: string
-                        description: How volumes get their SELinux labels.
+                        description: How SELinux labels are applied to volumes.
                       seccompProfile:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Seccomp profile; `RuntimeDefault` unless set.
+                        description: Seccomp profile. Defaults to `RuntimeDefault`.
                       sysctls:
                         items:
                           type: object
@@ -513,23 +520,23 @@ spec:
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
-                        description: Whether the container may gain privileges; `false` unless set.
+                        description: Whether the container may gain privileges. Defaults to `false`.
                       capabilities:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Capabilities; all are dropped unless set.
+                        description: Linux capabilities. By default, all are dropped.
                       privileged:
                         type: boolean
-                        description: 'Can only be `false`: Sluice runs nothing privileged.'
+                        description: Must be `false`, because Sluice runs no privileged containers.
                       procMount:
                         type: string
                         description: How `/proc` is mounted.
                       readOnlyRootFilesystem:
                         type: boolean
-                        description: Whether the root file system is read-only; `true` unless set.
+                        description: Whether the root file system is read-only. Defaults to `true`.
                       runAsNonRoot:
                         type: boolean
-                        description: 'Can only be `true`: Sluice runs nothing as root.'
+                        description: Must be `true`, because Sluice runs nothing as root.
                       runAsUser:
                         type: integer
                         description: Not allowed here. Set it in `template.securityContext` instead.
@@ -552,24 +559,24 @@ spec:
                         description: 'Seccomp profile. Default: the pod''s.'
                     type: object
                     x-kubernetes-validations:
-                    - message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext, and
-                        leave them out here'
+                    - message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext instead'
                       rule: '!has(self.runAsUser) && !has(self.runAsGroup)'
-                    - message: 'this container never runs as root or privileged: leave out runAsNonRoot and privileged, or
-                        set runAsNonRoot: true and privileged: false'
+                    - message: 'this container never runs as root or privileged: remove runAsNonRoot and privileged, or set
+                        runAsNonRoot: true and privileged: false'
                       rule: (!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)
                   resources:
-                    description: Requests and limits of each worker. Amounts that aren't set are those of the chart's `replays.resources`,
-                      or else requests of 100m CPU and 160Mi, and a limit of 320Mi. A lower memory limit is refused.
+                    description: Requests and limits of each worker. Unset values come from the chart's `replays.resources`,
+                      or default to requests of 100m CPU and 160Mi of memory, and a limit of 320Mi. A lower memory limit is
+                      rejected.
                     properties:
                       requests:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Amounts that are reserved, by resource (such as `cpu`).
+                        description: Resource requests of the container, such as `cpu` and `memory`.
                       limits:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Amounts that may not be exceeded, by resource.
+                        description: Resource limits of the container, such as `cpu` and `memory`.
                     type: object
                   env:
                     description: Environment variables of the workers.
@@ -583,7 +590,8 @@ spec:
                           type: string
                         value:
                           type: string
-                          description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                          description: Value of the variable. `$(OTHER)` is replaced by the value of a variable defined earlier
+                            in the list.
                         valueFrom:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -597,8 +605,8 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - message: 'variables that begin with LD_, PYTHON, SLUICE_ decide what the worker runs, so only Sluice
-                        sets them: remove them from env'
+                    - message: 'variables that start with LD_, PYTHON, SLUICE_ control which code the worker runs, so only
+                        Sluice may set them: remove them from env'
                       rule: self.all(v, !(v.name in []) && !['LD_', 'PYTHON', 'SLUICE_'].exists(p, v.name.startsWith(p)))
                 type: object
             required:
@@ -632,11 +640,12 @@ spec:
                 (self.lateAfter.contains(''w'') ? self.lateAfter.indexOf(''w'') : self.lateAfter.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()
                 >= 60000'
           status:
-            description: The archive in the bucket, and how far it has come.
+            description: The state of the archive in the bucket.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -647,14 +656,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -662,7 +671,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -682,20 +691,22 @@ spec:
                 description: Id of the archive in the bucket.
               timeline:
                 type: integer
-                description: Number of the timeline. Each restore or takeover begins a new one.
+                description: Number of the archive generation, which is the period in which one Kafka cluster writes the archive.
+                  Each restore or takeover starts a new generation.
                 format: int64
               kafkaId:
                 type: string
-                description: Cluster id of the Kafka that this timeline follows.
+                description: Id of the Kafka cluster that this archive generation is written from.
               lastCommit:
-                description: The newest commit that Sluice has seen. A bucket that lacks it is reported.
+                description: The newest archive commit that Sluice has seen. Sluice reports damage if it disappears from the
+                  bucket.
                 properties:
                   number:
                     description: Its number.
                     type: integer
                     format: int64
                   hash:
-                    description: SHA-256 of its object, which covers all commits before.
+                    description: SHA-256 hash of the commit's object, which also covers all earlier commits.
                     type: string
                 required:
                 - number
@@ -704,7 +715,7 @@ spec:
               restorePoint:
                 format: date-time
                 type: string
-                description: Time of the newest restore point. A disaster would cost what came after it.
+                description: Time of the newest restore point. If the cluster were lost, later records couldn't be restored.
               olderPoints:
                 description: How far back restore points reach.
                 properties:
@@ -715,13 +726,13 @@ spec:
                   wholeSince:
                     format: date-time
                     type: string
-                    description: From this point on, no point lacks records because of expiry or known damage. Unset if even
-                      the newest does.
+                    description: Restore points from this time onward aren't missing records because of expiry or known damage.
+                      Unset if even the newest restore point is missing records.
                   exactSince:
                     format: date-time
                     type: string
-                    description: From this point on, compacted topics also come back exactly. Earlier points may lack keys
-                      that were changed later. Unset if even the newest isn't exact.
+                    description: Restore points from this time onward also restore compacted topics exactly. Earlier restore
+                      points may be missing keys that changed later. Unset if even the newest restore point isn't exact.
                 required:
                 - oldest
                 type: object
@@ -729,16 +740,17 @@ spec:
                 description: Partitions of the newest restore point that end before an open transaction.
                 properties:
                   count:
-                    description: Their number.
+                    description: Number of these partitions.
                     type: integer
                     format: int64
                   partitions:
-                    description: The first 20 of them.
+                    description: Names of the first 20 partitions.
                     items:
                       type: string
                     type: array
                   since:
-                    description: Time up to which the point has all their records. It has all groups' offsets as of this time.
+                    description: Time up to which the restore point includes all records of these partitions. The offsets
+                      of all groups are also from this time.
                     format: date-time
                     type: string
                 required:
@@ -748,10 +760,10 @@ spec:
                 type: object
               topics:
                 type: integer
-                description: Number of topics that are archived, with Sluice's own.
+                description: Number of archived topics, including Sluice's own.
                 format: int64
               topicNames:
-                description: Names of the archived topics, without Sluice's own. The list ends at 500 kB.
+                description: Names of the archived topics, excluding Sluice's own. The list is truncated at 500 kB.
                 items:
                   type: string
                 type: array
@@ -761,13 +773,13 @@ spec:
                   type: string
                 type: array
               internalTopics:
-                description: Topics that `spec.topics` matches, but that are internal and so left out.
+                description: Topics that `spec.topics` matches, but that aren't archived because they are internal.
                 items:
                   type: string
                 type: array
               rootKey:
                 type: string
-                description: Fingerprint or version of the root key that all keyrings are under.
+                description: Fingerprint or version of the root key that all keyrings are encrypted with.
               rotated:
                 type: string
                 description: Last value of the annotation `sluice.dev/rotate` that Sluice has carried out.
@@ -780,12 +792,12 @@ spec:
                     type: integer
                     format: int64
                   addedAt:
-                    description: When Sluice told of it. A backup of Vault from after this time has it.
+                    description: When Sluice reported this version. Later backups of Vault contain it.
                     format: date-time
                     type: string
                   request:
                     type: string
-                    description: Value of the annotation `sluice.dev/rotate`, if that was its cause.
+                    description: Value of the `sluice.dev/rotate` annotation, if it triggered this version.
                 required:
                 - version
                 - addedAt
@@ -797,12 +809,12 @@ spec:
               writerSince:
                 format: date-time
                 type: string
-                description: When the writer got its credentials.
+                description: When the archive writer received its credentials.
               verification:
-                description: The last verification. The condition `Verified` has its result.
+                description: The last verification. The `Verified` condition reports its result.
                 properties:
                   startTime:
-                    description: When it began.
+                    description: When the verification started.
                     format: date-time
                     type: string
                   request:
@@ -814,11 +826,11 @@ spec:
                     description: When it ended.
                   percent:
                     type: integer
-                    description: Its progress, while it runs.
+                    description: Progress of a running verification.
                     format: int64
                   defects:
                     type: string
-                    description: The first defects that it has found.
+                    description: The first defects that the verification found.
                 required:
                 - startTime
                 type: object
@@ -826,7 +838,7 @@ spec:
                 description: The daily expiry.
                 properties:
                   keep:
-                    description: The `keep` in force. A shorter one needs `allowShorterKeep`.
+                    description: The `keep` period in effect. Shortening it requires `allowShorterKeep`.
                     type: string
                   checkedAt:
                     description: When Sluice last looked for records to expire.
@@ -834,7 +846,7 @@ spec:
                     type: string
                   delay:
                     type: string
-                    description: Why something older than `keep` has stayed then.
+                    description: Why records older than `keep` didn't expire at that time.
                 required:
                 - keep
                 - checkedAt
@@ -842,7 +854,7 @@ spec:
               cleanedDays:
                 description: Expired days whose remaining packs are needed or locked.
                 items:
-                  description: Expired days of which Sluice has deleted all packs that it may.
+                  description: Expired days for which Sluice has deleted all packs that can be deleted.
                   properties:
                     firstDay:
                       description: The first of these days.
@@ -851,12 +863,13 @@ spec:
                       description: The last of these days.
                       type: string
                     cause:
-                      description: Hash of what keeps their other packs. When it changes, Sluice reads them again.
+                      description: Hash of the reasons why the remaining packs are kept. When it changes, Sluice checks these
+                        days again.
                       type: string
                     lockedUntil:
                       format: date-time
                       type: string
-                      description: The end of a lock that keeps some of them.
+                      description: When a lock on some of the remaining packs ends.
                   required:
                   - firstDay
                   - lastDay
@@ -867,7 +880,7 @@ spec:
                 description: How far Sluice has extended the locks.
                 properties:
                   bucket:
-                    description: Where they are. A copy of the archive in another place has other locks.
+                    description: Location of the locked objects. A copy of the archive in another location has its own locks.
                     type: string
                   amendments:
                     description: The locks of the amendments, which every record needs.
@@ -881,10 +894,10 @@ spec:
                         format: date-time
                         type: string
                       round:
-                        description: The extension that is under way.
+                        description: The extension that is in progress.
                         properties:
                           last:
-                            description: The number that it has reached.
+                            description: The last object number that the extension has reached.
                             type: integer
                             format: int64
                           until:
@@ -900,7 +913,7 @@ spec:
                     - until
                     type: object
                   commits:
-                    description: The locks of commits that stay beyond `keep`, and of their packs.
+                    description: The locks of commits that are kept beyond `keep`, and of their packs.
                     properties:
                       last:
                         description: The last number that is locked.
@@ -911,10 +924,10 @@ spec:
                         format: date-time
                         type: string
                       round:
-                        description: The extension that is under way.
+                        description: The extension that is in progress.
                         properties:
                           last:
-                            description: The number that it has reached.
+                            description: The last object number that the extension has reached.
                             type: integer
                             format: int64
                           until:
@@ -926,24 +939,24 @@ spec:
                     required: *id004
                     type: object
                   topicIds:
-                    description: Ids of the topics for which they stay.
+                    description: Ids of the topics that these commits are kept for.
                     items:
                       type: string
                     type: array
                   listings:
                     type: string
-                    description: Hash of what was written again of these topics.
+                    description: Hash of the rewritten data of these topics.
                 required:
                 - bucket
                 - amendments
                 type: object
               leftOutForAtMost:
-                description: Topics that aren't archived, since `keep` would break their class's `atMost`.
+                description: Topics that aren't archived, because `keep` would exceed the `atMost` of their retention class.
                 items:
                   type: string
                 type: array
               beyondAtMost:
-                description: Topics with archived records that stay longer than their class's `atMost`.
+                description: Topics whose archived records are kept for longer than the `atMost` of their retention class.
                 items:
                   type: string
                 type: array
@@ -952,27 +965,27 @@ spec:
                 properties:
                   done:
                     default: 0
-                    description: Those below this number are removed, except for the `held` ones.
+                    description: Erased keys below this number have been removed, except for those in `held`.
                     type: integer
                     format: int64
                   held:
-                    description: Those that wait for the end of a hold.
+                    description: Erased keys whose removal is waiting for a hold to end.
                     items:
                       type: integer
                       format: int64
                     type: array
                   due:
                     default: 0
-                    description: The next Job removes those below this number.
+                    description: The next Job removes the erased keys below this number.
                     type: integer
                     format: int64
                   after:
                     format: date-time
                     type: string
-                    description: When that Job begins.
+                    description: When the next Job starts.
                   error:
                     type: string
-                    description: Why the last Job has failed.
+                    description: Why the last Job failed.
                 type: object
               keyReplacement:
                 description: The last replacement of keys.
@@ -981,7 +994,7 @@ spec:
                     description: Value of the annotation `sluice.dev/replace-keys`.
                     type: string
                   by:
-                    description: Who has set it.
+                    description: Who set the annotation.
                     type: string
                   topicIds:
                     description: Ids of the topics whose keys are replaced.
@@ -999,25 +1012,26 @@ spec:
                   after:
                     format: date-time
                     type: string
-                    description: When the Job begins that writes the records again.
+                    description: When the Job that re-encrypts the records starts.
                   completionTime:
                     format: date-time
                     type: string
                     description: When it ended.
                   message:
                     default: ''
-                    description: What happens, or until when the old keys open anything.
+                    description: Current progress, or how long the old keys can still decrypt data.
                     type: string
                   nextRequest:
                     type: string
-                    description: A later value of the annotation. The writer has new keys for it, and its Job waits.
+                    description: A later value of the annotation. The archive writer already has new keys for this request,
+                      but its Job is waiting.
                 required:
                 - request
                 - by
                 type: object
               rewriting:
                 type: string
-                description: '`erase` or `rekey`, while a Job writes records again. No pack is deleted meanwhile.'
+                description: '`erase` or `rekey`, while a Job is rewriting records. No packs are deleted during that time.'
             type: object
             default:
               observedGeneration: -1
@@ -1025,7 +1039,7 @@ spec:
         - rule: '!has(oldSelf.spec.clusterRef) || self.spec.clusterRef == oldSelf.spec.clusterRef || (has(oldSelf.status)
             && has(oldSelf.status.conditions) && !has(oldSelf.status.writerSince) && oldSelf.status.conditions.exists(c, c.type
             == ''Ready'' && c.reason == ''ClusterNotFound''))'
-          message: 'clusterRef can''t be changed, unless Sluice has never found the cluster: create another Archive'
+          message: 'clusterRef can''t be changed after Sluice has found the cluster: create another Archive'
           fieldPath: .spec.clusterRef
     subresources:
       status: {}

@@ -36,11 +36,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: The topic that stays in Kafka, and its deletion window.
+            description: The topic that is kept in Kafka, and its deletion window.
             properties:
               clusterRef:
-                description: The cluster that has the topic. Sluice acts on the DeletedTopic in the cluster's namespace. The
-                  DeletedTopic in the Topic's namespace is a copy, for information only.
+                description: The cluster that contains the topic. Sluice acts on the DeletedTopic in the cluster's namespace.
+                  The DeletedTopic in the Topic's namespace is a copy, for information only.
                 properties:
                   name:
                     description: Name of the MessagingCluster.
@@ -51,13 +51,13 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
               topicName:
-                description: Name in Kafka.
+                description: Name of the topic in Kafka.
                 maxLength: 249
                 minLength: 1
                 type: string
@@ -66,7 +66,7 @@ spec:
                   message: 'the name of a topic isn''t a name that Kafka allows: use only letters, digits and the characters
                     "." "_" "-", and neither "." nor ".." alone'
               topicId:
-                description: Kafka's id of the topic. Sluice never deletes a topic of the same name that has another id.
+                description: Kafka's id of the topic. Sluice never deletes a topic with the same name and a different id.
                 maxLength: 30
                 type: string
               deletedAt:
@@ -79,14 +79,15 @@ spec:
               window:
                 maxLength: 32
                 type: string
-                description: 'Time from `status.stoppedAt` until the topic is deleted. The cluster''s owner can change it.
-                  If it isn''t set, the topic was retained: Sluice changes nothing in Kafka, and only remembers `floors`.'
+                description: Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If
+                  it isn't set, the topic was retained, so Sluice changes nothing in Kafka and only keeps track of `floors`.
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
-                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
+                    days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d for
+                    six months'
               floors:
-                description: Minimum retention times (`atLeast`) that retention classes have promised for the topic's records.
+                description: Minimum retention times (`atLeast`) that retention classes guarantee for the topic's records.
                   The topic isn't deleted until these times have passed.
                 items:
                   description: The `atLeast` of a retention class under which records were written.
@@ -100,25 +101,26 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                        message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                          days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                          six months'
+                        message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                          y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in
+                          days: 183d for six months'
                     keep:
                       description: '`keep` of the class.'
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                        message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                          days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                          six months'
+                        message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                          y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in
+                          days: 183d for six months'
                     earlierConsent:
                       type: string
-                      description: '`allowShorterKeep` of the class when Sluice last looked. It lowers `keep` only once.'
+                      description: '`allowShorterKeep` of the class when Sluice last checked. Each confirmation lowers `keep`
+                        only once.'
                     leftAt:
                       format: date-time
                       type: string
-                      description: When the topic left the class. `atLeast` counts from then.
+                      description: When the topic left the class. `atLeast` is measured from this time.
                   required:
                   - class
                   - atLeast
@@ -129,12 +131,13 @@ spec:
               atMost:
                 maxLength: 32
                 type: string
-                description: '`atMost` of the topic''s retention class. If it is set, Kafka goes on deleting old records during
-                  the window.'
+                description: '`atMost` of the topic''s retention class. If it is set, Kafka continues to delete old records
+                  during the deletion window.'
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
-                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
+                    days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d for
+                    six months'
               former:
                 description: The Topic as it was when it was deleted.
                 properties:
@@ -189,8 +192,8 @@ spec:
                         description: '`spec.retention.untilConsumedBy` when the class was last applied.'
                         properties:
                           groups:
-                            description: Ids in Kafka of the groups. If a group has no committed offset in a partition, all
-                              records of that partition count as unconsumed.
+                            description: Ids of the consumer groups in Kafka. If a group has no committed offset in a partition,
+                              all records of that partition count as unconsumed.
                             items:
                               maxLength: 1000
                               minLength: 1
@@ -201,24 +204,24 @@ spec:
                             x-kubernetes-list-type: set
                           atMost:
                             description: Longest time that an unconsumed record is kept beyond `keep` of the class, such as
-                              `14d`. The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost`
+                              `14d`. The sum of `keep` and this time becomes `retention.ms`, and must be less than `atMost`
                               of the class.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:
                             - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                              message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                                y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in
-                                days: 183d for six months'
+                              message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                                are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write
+                                months in days: 183d for six months'
                           whileDiskBelow:
                             maxLength: 8
                             type: string
-                            description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the
-                              partition's records that are older than `keep`, consumed or not. If this isn't set, disk usage
-                              has no effect.
+                            description: Disk usage limit, such as `80%`. When a disk with a replica of a partition reaches
+                              it, Sluice deletes the partition's records that are older than `keep`, even unconsumed records.
+                              If this isn't set, disk usage has no effect.
                             x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]?%$')
-                              message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
+                              message: whileDiskBelow must be a whole percentage from 1% to 99%, such as 80%
                         required:
                         - groups
                         - atMost
@@ -230,8 +233,9 @@ spec:
                         additionalProperties:
                           type: string
                         type: object
-                        description: Consents to a shorter retention, in the Topic and in the class, that were set when the
-                          class was last applied. They don't apply to later changes, unless you remove them and set them again.
+                        description: Confirmations of a shorter retention, in the Topic and in the class, that were set when
+                          the class was last applied. They don't apply to later changes, unless you remove them and set them
+                          again.
                     required:
                     - class
                     - keep
@@ -263,7 +267,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -274,14 +279,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -289,7 +294,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -307,14 +312,15 @@ spec:
               until:
                 format: date-time
                 type: string
-                description: When the window ends.
+                description: When the deletion window ends.
               remaining:
                 type: string
-                description: Time until the window ends, in its largest unit only.
+                description: Time until the deletion window ends, in its largest unit only.
               stoppedAt:
                 format: date-time
                 type: string
-                description: Time since which no record has been written to the topic. The window counts from this time.
+                description: Time since which no record has been written to the topic. The deletion window starts at this
+                  time.
               endOffsets:
                 type: integer
                 description: Sum of the partitions' end offsets at the time in `stoppedAt`.
@@ -324,9 +330,9 @@ spec:
                 description: Whether Sluice denies `Write` on the topic to all users.
                 type: boolean
               settings:
-                description: Settings that Sluice has changed to keep the records, as they were before.
+                description: Original values of the settings that Sluice changed to keep the records.
                 items:
-                  description: A setting of the topic as it was before.
+                  description: A setting of the topic as it was before Sluice changed it.
                   properties:
                     name:
                       description: Name of the setting.
@@ -352,19 +358,19 @@ spec:
                 description: Number of consumer groups whose offsets are saved.
                 format: int64
               restored:
-                description: Details of the restoration. Present only once a Topic restores the topic.
+                description: Details of the restore. Present only after a Topic has started to restore the topic.
                 properties:
                   name:
-                    description: Name of the Topic object that has restored the topic.
+                    description: Name of the Topic object that restored the topic.
                     type: string
                   uid:
                     description: UID of that Topic.
                     type: string
                   by:
                     type: string
-                    description: User who requested the restoration.
+                    description: User who requested the restore.
                   at:
-                    description: When Sluice began to restore the topic.
+                    description: When Sluice started to restore the topic.
                     format: date-time
                     type: string
                   retentionMs:
@@ -373,7 +379,7 @@ spec:
                       the time in `until`.
                     format: int64
                   until:
-                    description: When the topic gets its own `retention.ms` back, and this object is deleted.
+                    description: When the topic returns to its own `retention.ms`, and this object is deleted.
                     format: date-time
                     type: string
                   complete:

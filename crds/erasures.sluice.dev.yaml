@@ -38,7 +38,7 @@ spec:
             description: The key to erase, and its topic.
             properties:
               clusterRef:
-                description: The cluster that has the topic.
+                description: The cluster that contains the topic.
                 properties:
                   name:
                     description: Name of the MessagingCluster.
@@ -49,8 +49,8 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
@@ -65,15 +65,15 @@ spec:
                   message: 'the name of a topic isn''t a name that Kafka allows: use only letters, digits and the characters
                     "." "_" "-", and neither "." nor ".." alone'
               secretName:
-                description: Secret of type `sluice.dev/erasure-key` that has the record key, byte for byte, in its entry
-                  `key`. Sluice deletes the Secret when the Erasure has its result, or when the Erasure is deleted.
+                description: Name of a Secret of type `sluice.dev/erasure-key` whose entry `key` contains the exact bytes
+                  of the record key. Sluice deletes the Secret when the Erasure has a result, or when the Erasure is deleted.
                 maxLength: 253
                 minLength: 1
                 pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                 type: string
               allowEarlyCompaction:
-                description: Consent to lifting the topic's `min.compaction.lag.ms` during the erasure. Kafka then removes
-                  superseded records of all keys, however young they are.
+                description: Allows Sluice to override the topic's `min.compaction.lag.ms` during the erasure. Kafka then
+                  removes the superseded records of all keys, including recent records.
                 type: boolean
             required:
             - clusterRef
@@ -81,7 +81,7 @@ spec:
             - secretName
             type: object
             x-kubernetes-validations:
-            - message: 'an Erasure can''t be changed: delete it, and create another one'
+            - message: 'an Erasure can''t be changed: delete it, and create a new one'
               rule: self == oldSelf
             - message: 'topic can''t start with __ or sluice-: such topics are reserved for Kafka and Sluice'
               rule: '!self.topic.startsWith(''__'') && !self.topic.startsWith(''sluice-'')'
@@ -90,7 +90,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -101,14 +102,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -116,7 +117,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -146,7 +147,7 @@ spec:
                 - Refused
                 type: string
               plan:
-                description: What the search has found.
+                description: Result of the search for the key.
                 properties:
                   hash:
                     description: Hash of this plan. Approvals refer to the plan by this hash.
@@ -155,7 +156,7 @@ spec:
                     type: string
                     description: Id of the Kafka cluster that was searched.
                   topicId:
-                    description: Kafka's id of the topic. It is empty if only archives have the topic.
+                    description: Kafka's id of the topic. Empty if the topic exists only in archives.
                     type: string
                   keyHmac:
                     description: HMAC-SHA-256 of the record key, computed with the namespace's Secret `sluice-erasure-hmac`.
@@ -168,7 +169,7 @@ spec:
                     - Retention
                     type: string
                   searchedAt:
-                    description: Time up to which the search has seen all records.
+                    description: Time up to which the search covered all records.
                     format: date-time
                     type: string
                   ends:
@@ -178,7 +179,7 @@ spec:
                       format: int64
                     type: array
                   partitions:
-                    description: Partitions that have the key.
+                    description: Partitions that contain the key.
                     items:
                       description: Records of one partition that have the key.
                       properties:
@@ -210,12 +211,12 @@ spec:
                       type: integer
                       format: int64
                     type: array
-                    description: 'Present if the Topic has `schema.keyFraming: Confluent`: the schema ids that were found
-                      in front of the key, and 0 if it was found without one. It is erased in all these forms.'
+                    description: 'The schema ids that were found at the start of the key, and 0 if the key was found without
+                      an id. The key is erased in all these forms. Present if the Topic sets `schema.keyFraming: Confluent`.'
                   keyHeader:
                     type: string
-                    description: The header `__key_schema_id` of the key's records, in hexadecimal. Its tombstones have it
-                      too.
+                    description: The `__key_schema_id` header of the key's records, in hexadecimal. Sluice adds the same header
+                      to the tombstones.
                 required:
                 - hash
                 - topicId
@@ -224,7 +225,7 @@ spec:
                 - searchedAt
                 type: object
               approval:
-                description: Approvals with which the erasure began, if it needed any.
+                description: Approvals with which the erasure started, if it needed any.
                 properties:
                   planHash:
                     description: Hash of the plan that was approved.
@@ -236,13 +237,13 @@ spec:
                   approvers:
                     description: Users who approved the plan.
                     items:
-                      description: Somebody who approved a plan.
+                      description: A user who approved a plan.
                       properties:
                         user:
                           description: Name of the user, as the API server authenticated them.
                           type: string
                         at:
-                          description: Time of the request, by the clock of the operator that admitted it.
+                          description: Time of the request, according to the clock of the operator that admitted it.
                           type: string
                       required:
                       - user
@@ -250,7 +251,7 @@ spec:
                       type: object
                     type: array
                   brokenGlass:
-                    description: Who started the replay without the needed approvals, if somebody did.
+                    description: The break-glass override, if someone started the replay without its required approvals.
                     properties:
                       user:
                         description: Name of the user, as the API server authenticated them.
@@ -259,7 +260,7 @@ spec:
                         description: Reason that the user gave.
                         type: string
                       at:
-                        description: Time of the request, by the clock of the operator that admitted it.
+                        description: Time of the request, according to the clock of the operator that admitted it.
                         type: string
                     required:
                     - user
@@ -274,11 +275,11 @@ spec:
                 description: Progress of compaction.
                 properties:
                   startedAt:
-                    description: When the erasure began to change the topic.
+                    description: When the erasure started to change the topic.
                     format: date-time
                     type: string
                   tombstones:
-                    description: The first tombstone in each partition that has the key.
+                    description: The first tombstone in each partition that contains the key.
                     items:
                       description: Partition and offset of a record.
                       properties:
@@ -298,7 +299,7 @@ spec:
                   rollingSince:
                     format: date-time
                     type: string
-                    description: Since when `max.compaction.lag.ms` is lowered, so that Kafka closes the segment.
+                    description: When Sluice lowered `max.compaction.lag.ms` to make Kafka close the segment.
                   rolledAt:
                     format: date-time
                     type: string
@@ -323,7 +324,7 @@ spec:
                 description: Settings of the topic that Sluice has lowered for the erasure, with the values that it restores
                   afterwards.
                 items:
-                  description: A setting of the topic as it was before.
+                  description: A setting of the topic as it was before Sluice changed it.
                   properties:
                     name:
                       description: Name of the setting.
@@ -341,9 +342,9 @@ spec:
                   type: object
                 type: array
               archives:
-                description: The archives that have the topic.
+                description: The archives that contain the topic.
                 items:
-                  description: The erasure's part in one archive.
+                  description: Progress of the erasure in one archive.
                   properties:
                     name:
                       description: Name of the Archive.
@@ -354,33 +355,34 @@ spec:
                     hiddenAt:
                       format: date-time
                       type: string
-                      description: Since when no reader gets the key's records.
+                      description: Time from which the key's records are hidden from all readers.
                     amendments:
                       type: integer
-                      description: Number of the archive's amendments that workers have to know to leave them out.
+                      description: Number of the archive's amendments that a worker must have read in order to skip the key's
+                        records.
                       format: int64
                     unreadableFrom:
                       format: date-time
                       type: string
-                      description: From when not even the root key opens the records. Sluice corrects it. It is missing while
-                        there is no date, as under a hold.
+                      description: Time from which the records can't be decrypted, even with the root key. Sluice updates
+                        it when it changes. Unset while no date is known, for example during a hold.
                     destroyed:
                       default: false
-                      description: Whether the keys that opened the records are destroyed.
+                      description: Whether the encryption keys of the records have been destroyed.
                       type: boolean
                     note:
                       type: string
-                      description: The reason for the date, or for its absence.
+                      description: Explains the date, or why there is no date.
                   required:
                   - name
                   - archiveId
                   type: object
                 type: array
               result:
-                description: What the erasure has achieved.
+                description: Outcome of the erasure.
                 properties:
                   phase:
-                    description: Phase in which the erasure has ended.
+                    description: Phase in which the erasure ended.
                     enum: *id002
                     type: string
                   at:
@@ -388,11 +390,11 @@ spec:
                     format: date-time
                     type: string
                   message:
-                    description: The result in words.
+                    description: Human-readable description of the result.
                     type: string
                   left:
-                    description: 'Records that remain: for each partition that still has the key, the position of the last
-                      record with it.'
+                    description: Records that remain. For each partition that still contains the key, this is the offset of
+                      the last record with the key.
                     items:
                       description: Partition and offset of a record.
                       properties:
@@ -416,14 +418,14 @@ spec:
                   goneBy:
                     format: date-time
                     type: string
-                    description: 'In phase `Expiring`: time by which the records will be gone. Sluice corrects it when the
-                      topic keeps records for longer. It is missing while the topic''s settings promise no date, as under
-                      a hold.'
+                    description: In the `Expiring` phase, the time by which the records will be deleted. Sluice updates it
+                      if the topic's retention is extended. Unset while the topic's settings guarantee no date, for example
+                      during a hold.
                   retentionFrom:
                     format: date-time
                     type: string
-                    description: 'In phase `Expiring`: the latest timestamp that the records'' segments can get. Kafka counts
-                      `retention.ms` from it.'
+                    description: In the `Expiring` phase, the latest timestamp that the segments with the records can reach.
+                      Kafka measures `retention.ms` from this time.
                   rewrite:
                     type: string
                     description: 'For a topic that isn''t compacted: an expression for `select.value.cel` of a ReplayJob that
@@ -434,15 +436,15 @@ spec:
                 - message
                 type: object
               copies:
-                description: Other places that may have the key.
+                description: Other places that may contain the key.
                 items:
-                  description: Another place that may have the key. The erasure doesn't change it.
+                  description: Another place that may contain the key. The erasure doesn't change it.
                   properties:
                     where:
-                      description: Name of the topic or object that may have the key.
+                      description: Name of the topic or object that may contain the key.
                       type: string
                     why:
-                      description: How the key may have got there.
+                      description: How the key may have reached that place.
                       type: string
                   required:
                   - where

@@ -35,10 +35,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: One replay. After its creation, only fields that control its run can be changed.
+            description: One replay. After it is created, only the fields that control how it runs can be changed.
             properties:
               clusterRef:
-                description: The cluster of the source, and of the target unless `target.clusterRef` names another.
+                description: The cluster that contains the source. It also contains the target, unless `target.clusterRef`
+                  is set.
                 properties:
                   name:
                     description: Name of the MessagingCluster.
@@ -49,8 +50,8 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required: &id006
                 - name
                 type: object
@@ -65,7 +66,7 @@ spec:
                 type: string
                 default: Copy
               source:
-                description: 'With `mode: Copy` and `Redrive`: what is replayed.'
+                description: 'The records to replay. Used with `mode: Copy` and `mode: Redrive`.'
                 properties:
                   topic:
                     maxLength: 249
@@ -100,11 +101,11 @@ spec:
                             time:
                               format: date-time
                               type: string
-                              description: 'Start time: the range has records whose timestamp is at or after it.'
+                              description: Start time. The range includes records with a timestamp at or after this time.
                             at:
-                              description: '`Earliest`: the first record that the partition still has. `Waiting`, only with
-                                `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in
-                                Kafka.'
+                              description: '`Earliest` is the oldest record that is still in the partition. `Waiting`, which
+                                requires `mode: Redrive`, is the first dead letter that no Redrive has read, according to
+                                Sluice''s ledger topic.'
                               enum: &id002
                               - Earliest
                               - Waiting
@@ -112,22 +113,22 @@ spec:
                             ago:
                               maxLength: 32
                               type: string
-                              description: 'Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose
-                                timestamps are at most this old when the plan is made. The plan records the resulting time.'
+                              description: Start time as an age, such as `7d`, `6h` or `1h30m`. The range includes records
+                                that are at most this old when the plan is made. The plan records the resulting time.
                               x-kubernetes-validations:
                               - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w
-                                  and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                                  six months'
+                                message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w,
+                                  d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d
+                                  for six months'
                             snapshot:
                               maxLength: 320
                               minLength: 1
                               type: string
-                              description: Start at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
-                                lists their names.
+                              description: Starts at the offsets in a snapshot in this namespace. `kubectl sluice group snapshots`
+                                lists the snapshots.
                             snapshotAt:
-                              description: Start at the positions that a group had at a given time, taken from its newest
-                                snapshot at or before that time.
+                              description: Starts at the offsets that a group had at a given time, taken from its newest snapshot
+                                at or before that time.
                               properties:
                                 time:
                                   description: Sluice uses the newest snapshot that was taken at or before this time. The
@@ -141,9 +142,9 @@ spec:
                                   type: string
                                   x-kubernetes-validations:
                                   - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                    message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units
-                                      are y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write
-                                      months in days: 183d for six months'
+                                    message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y.
+                                      The units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole
+                                      numbers. Write months in days: 183d for six months'
                                 group:
                                   description: Name in Kafka of the consumer group.
                                   maxLength: 1000
@@ -170,30 +171,30 @@ spec:
                             time:
                               format: date-time
                               type: string
-                              description: 'End time: the range has records whose timestamp is before it.'
+                              description: End time. The range includes records with a timestamp before this time.
                             at:
-                              description: '`Latest`: the last stable offset when the job is planned.'
+                              description: '`Latest` is the last stable offset when the plan is made.'
                               enum: &id004
                               - Latest
                               type: string
                             ago:
                               maxLength: 32
                               type: string
-                              description: 'End time as an age: the range has records whose timestamps are older than this
-                                when the plan is made.'
+                              description: End time as an age. The range includes records that are older than this when the
+                                plan is made.
                               x-kubernetes-validations:
                               - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w
-                                  and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                                  six months'
+                                message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w,
+                                  d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d
+                                  for six months'
                             snapshot:
                               maxLength: 320
                               minLength: 1
                               type: string
-                              description: End at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
-                                lists their names.
+                              description: Ends at the offsets in a snapshot in this namespace. `kubectl sluice group snapshots`
+                                lists the snapshots.
                             snapshotAt:
-                              description: End at the positions that a group had at a given time, taken from its newest snapshot
+                              description: Ends at the offsets that a group had at a given time, taken from its newest snapshot
                                 at or before that time.
                               properties:
                                 time:
@@ -208,9 +209,9 @@ spec:
                                   type: string
                                   x-kubernetes-validations:
                                   - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                    message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units
-                                      are y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write
-                                      months in days: 183d for six months'
+                                    message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y.
+                                      The units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole
+                                      numbers. Write months in days: 183d for six months'
                                 group:
                                   description: Name in Kafka of the consumer group.
                                   maxLength: 1000
@@ -271,13 +272,13 @@ spec:
                     minLength: 1
                     type: string
                     description: 'With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its
-                      `deadLetters.topic` is the source, and is frozen in `status.sourceTopic`.'
+                      `deadLetters.topic` is used as the source, and is recorded in `status.sourceTopic`.'
                   archive:
-                    description: 'With `mode: Copy`: read what this Archive has, and the rest of the range from Kafka. The
-                      topic needn''t exist any more.'
+                    description: 'With `mode: Copy`: reads records from this Archive, and the rest of the range from Kafka.
+                      The topic doesn''t have to exist in Kafka any more.'
                     properties:
                       name:
-                        description: Name of an Archive of the source's cluster, in the cluster's namespace.
+                        description: Name of an Archive of the source cluster, in the cluster's namespace.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -285,8 +286,9 @@ spec:
                         maxLength: 64
                         minLength: 1
                         type: string
-                        description: 'Kafka''s id of the topic, if the archive has several of this name. Default: the id that
-                          the topic has in Kafka now, if that is archived; otherwise the one that was archived last.'
+                        description: 'Kafka''s id of the topic, if the archive contains several topics with this name. Default:
+                          the topic that now has this name in Kafka, if it is archived, and otherwise the topic that was archived
+                          last.'
                     required:
                     - name
                     type: object
@@ -304,30 +306,31 @@ spec:
                           time:
                             format: date-time
                             type: string
-                            description: 'Start time: the range has records whose timestamp is at or after it.'
+                            description: Start time. The range includes records with a timestamp at or after this time.
                           at:
-                            description: '`Earliest`: the first record that the partition still has. `Waiting`, only with
-                              `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in
-                              Kafka.'
+                            description: '`Earliest` is the oldest record that is still in the partition. `Waiting`, which
+                              requires `mode: Redrive`, is the first dead letter that no Redrive has read, according to Sluice''s
+                              ledger topic.'
                             enum: *id002
                             type: string
                           ago:
                             maxLength: 32
                             type: string
-                            description: 'Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose
-                              timestamps are at most this old when the plan is made. The plan records the resulting time.'
+                            description: Start time as an age, such as `7d`, `6h` or `1h30m`. The range includes records that
+                              are at most this old when the plan is made. The plan records the resulting time.
                             x-kubernetes-validations:
                             - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                              message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w and
-                                d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                              message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w,
+                                d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d
+                                for six months'
                           snapshot:
                             maxLength: 320
                             minLength: 1
                             type: string
-                            description: Start at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
-                              lists their names.
+                            description: Starts at the offsets in a snapshot in this namespace. `kubectl sluice group snapshots`
+                              lists the snapshots.
                           snapshotAt:
-                            description: Start at the positions that a group had at a given time, taken from its newest snapshot
+                            description: Starts at the offsets that a group had at a given time, taken from its newest snapshot
                               at or before that time.
                             properties:
                               time:
@@ -342,9 +345,9 @@ spec:
                                 type: string
                                 x-kubernetes-validations:
                                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units
-                                    are y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months
-                                    in days: 183d for six months'
+                                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The
+                                    units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers.
+                                    Write months in days: 183d for six months'
                               group:
                                 description: Name in Kafka of the consumer group.
                                 maxLength: 1000
@@ -368,28 +371,29 @@ spec:
                           time:
                             format: date-time
                             type: string
-                            description: 'End time: the range has records whose timestamp is before it.'
+                            description: End time. The range includes records with a timestamp before this time.
                           at:
-                            description: '`Latest`: the last stable offset when the job is planned.'
+                            description: '`Latest` is the last stable offset when the plan is made.'
                             enum: *id004
                             type: string
                           ago:
                             maxLength: 32
                             type: string
-                            description: 'End time as an age: the range has records whose timestamps are older than this when
-                              the plan is made.'
+                            description: End time as an age. The range includes records that are older than this when the
+                              plan is made.
                             x-kubernetes-validations:
                             - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                              message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w and
-                                d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                              message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w,
+                                d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d
+                                for six months'
                           snapshot:
                             maxLength: 320
                             minLength: 1
                             type: string
-                            description: End at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
-                              lists their names.
+                            description: Ends at the offsets in a snapshot in this namespace. `kubectl sluice group snapshots`
+                              lists the snapshots.
                           snapshotAt:
-                            description: End at the positions that a group had at a given time, taken from its newest snapshot
+                            description: Ends at the offsets that a group had at a given time, taken from its newest snapshot
                               at or before that time.
                             properties:
                               time:
@@ -404,9 +408,9 @@ spec:
                                 type: string
                                 x-kubernetes-validations:
                                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units
-                                    are y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months
-                                    in days: 183d for six months'
+                                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The
+                                    units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers.
+                                    Write months in days: 183d for six months'
                               group:
                                 description: Name in Kafka of the consumer group.
                                 maxLength: 1000
@@ -420,7 +424,7 @@ spec:
                         default:
                           at: Latest
                       partitions:
-                        description: Partitions; all if empty.
+                        description: 'Partitions to replay. Default: all partitions.'
                         items:
                           minimum: 0
                           type: integer
@@ -428,9 +432,10 @@ spec:
                         maxItems: 10000
                         type: array
                       overrides:
-                        description: Partitions with another start or end. If `partitions` is set, it has to contain them.
+                        description: A different start or end for individual partitions. If `partitions` is set, it must include
+                          these partitions.
                         items:
-                          description: Another range for one partition.
+                          description: A different range for one partition.
                           properties:
                             partition:
                               description: Partition.
@@ -448,32 +453,31 @@ spec:
                                 time:
                                   format: date-time
                                   type: string
-                                  description: 'Start time: the range has records whose timestamp is at or after it.'
+                                  description: Start time. The range includes records with a timestamp at or after this time.
                                 at:
-                                  description: '`Earliest`: the first record that the partition still has. `Waiting`, only
-                                    with `mode: Redrive`: the first dead letter that no Redrive has read, according to the
-                                    ledger in Kafka.'
+                                  description: '`Earliest` is the oldest record that is still in the partition. `Waiting`,
+                                    which requires `mode: Redrive`, is the first dead letter that no Redrive has read, according
+                                    to Sluice''s ledger topic.'
                                   enum: *id002
                                   type: string
                                 ago:
                                   maxLength: 32
                                   type: string
-                                  description: 'Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records
-                                    whose timestamps are at most this old when the plan is made. The plan records the resulting
-                                    time.'
+                                  description: Start time as an age, such as `7d`, `6h` or `1h30m`. The range includes records
+                                    that are at most this old when the plan is made. The plan records the resulting time.
                                   x-kubernetes-validations:
                                   - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                                     message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days),
-                                      w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d
-                                      for six months'
+                                      w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                                      183d for six months'
                                 snapshot:
                                   maxLength: 320
                                   minLength: 1
                                   type: string
-                                  description: Start at the positions in a snapshot of this namespace. `kubectl sluice group
-                                    snapshots` lists their names.
+                                  description: Starts at the offsets in a snapshot in this namespace. `kubectl sluice group
+                                    snapshots` lists the snapshots.
                                 snapshotAt:
-                                  description: Start at the positions that a group had at a given time, taken from its newest
+                                  description: Starts at the offsets that a group had at a given time, taken from its newest
                                     snapshot at or before that time.
                                   properties:
                                     time:
@@ -488,9 +492,9 @@ spec:
                                       type: string
                                       x-kubernetes-validations:
                                       - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                        message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The
-                                          units are y (365 days), w and d after whole numbers, then h, m (minutes), s and
-                                          ms. Write months in days: 183d for six months'
+                                        message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or
+                                          7y. The units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need
+                                          whole numbers. Write months in days: 183d for six months'
                                     group:
                                       description: Name in Kafka of the consumer group.
                                       maxLength: 1000
@@ -512,29 +516,29 @@ spec:
                                 time:
                                   format: date-time
                                   type: string
-                                  description: 'End time: the range has records whose timestamp is before it.'
+                                  description: End time. The range includes records with a timestamp before this time.
                                 at:
-                                  description: '`Latest`: the last stable offset when the job is planned.'
+                                  description: '`Latest` is the last stable offset when the plan is made.'
                                   enum: *id004
                                   type: string
                                 ago:
                                   maxLength: 32
                                   type: string
-                                  description: 'End time as an age: the range has records whose timestamps are older than
-                                    this when the plan is made.'
+                                  description: End time as an age. The range includes records that are older than this when
+                                    the plan is made.
                                   x-kubernetes-validations:
                                   - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                                     message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days),
-                                      w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d
-                                      for six months'
+                                      w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                                      183d for six months'
                                 snapshot:
                                   maxLength: 320
                                   minLength: 1
                                   type: string
-                                  description: End at the positions in a snapshot of this namespace. `kubectl sluice group
-                                    snapshots` lists their names.
+                                  description: Ends at the offsets in a snapshot in this namespace. `kubectl sluice group
+                                    snapshots` lists the snapshots.
                                 snapshotAt:
-                                  description: End at the positions that a group had at a given time, taken from its newest
+                                  description: Ends at the offsets that a group had at a given time, taken from its newest
                                     snapshot at or before that time.
                                   properties:
                                     time:
@@ -549,9 +553,9 @@ spec:
                                       type: string
                                       x-kubernetes-validations:
                                       - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                                        message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The
-                                          units are y (365 days), w and d after whole numbers, then h, m (minutes), s and
-                                          ms. Write months in days: 183d for six months'
+                                        message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or
+                                          7y. The units are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need
+                                          whole numbers. Write months in days: 183d for six months'
                                     group:
                                       description: Name in Kafka of the consumer group.
                                       maxLength: 1000
@@ -597,17 +601,17 @@ spec:
                         x-kubernetes-list-type: map
                       latenessSeconds:
                         default: 3600
-                        description: 'For a range that ends at a time: how far past that time Sluice keeps reading, in seconds,
-                          because records needn''t be in order of time. Sluice reads each partition at least up to the first
-                          record that is this much later than the end. Records outside the range are left out.'
+                        description: For a range that ends at a time, how many seconds past the end Sluice keeps reading,
+                          to catch records that arrived late. Sluice reads each partition at least up to the first record
+                          that is this much later than the end. Records outside the range aren't copied.
                         minimum: 0
                         type: integer
                         format: int64
                       readToEnd:
-                        description: Only for ranges that end at a time. If true, Sluice reads each partition to its end (the
-                          last stable offset when the job is planned), and leaves out what is outside the range. If false,
-                          Sluice stops reading a partition where it finds only records that are later than the range. `unreadFrom`
-                          in `status.plan.partitions` is then the first offset that it doesn't read.
+                        description: Applies only to a range that ends at a time. If true, Sluice reads each partition to
+                          its end (the last stable offset when the plan is made), and copies only the records in the range.
+                          If false, Sluice stops reading a partition once it finds only records that are later than the range.
+                          `unreadFrom` in `status.plan.partitions` is then the offset at which it stops.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -639,10 +643,11 @@ spec:
                         at: Latest
                       latenessSeconds: 3600
                   onExpired:
-                    description: 'What happens if retention deletes records of the range before they are copied. `Fail`: the
-                      replay fails, and names the missing offsets. `Skip`: it continues with what is left, and counts the
-                      missing offsets (`progress.expired`). To continue a failed replay, delete it and apply it again with
-                      `Skip`. With `archive`, `Fail` also refuses a range of which the archive lacks a part.'
+                    description: What happens if retention deletes records of the range before they are copied. With `Fail`,
+                      the replay fails and reports the missing offsets. With `Skip`, it continues with the remaining records,
+                      and counts the missing offsets in `progress.expired`. To continue a failed replay, delete it and apply
+                      it again with `Skip`. With `archive`, `Fail` also refuses the replay if part of the range is missing
+                      from the archive.
                     enum: &id007
                     - Fail
                     - Skip
@@ -661,12 +666,12 @@ spec:
                     for each topic'
                   rule: '!has(self.topics) || !has(self.archive) || !has(self.archive.topicId)'
               target:
-                description: 'With `mode: Copy`: where records are copied to.'
+                description: 'Where the records are copied to. Used with `mode: Copy`.'
                 properties:
                   clusterRef:
-                    description: 'The cluster that records are copied to. Default: the source''s cluster (`spec.clusterRef`).
-                      The job''s positions, ledger entry and audit log are kept there, and `validation` uses the schemas of
-                      the Topics there. Both clusters must allow the job''s namespace.'
+                    description: 'The cluster that records are copied to. Default: the source cluster (`spec.clusterRef`).
+                      The replay''s progress, ledger entry and audit entries are stored in this cluster, and `validation`
+                      uses the schemas of its Topics. Both clusters must allow the ReplayJob''s namespace.'
                     properties:
                       name:
                         description: Name of the MessagingCluster.
@@ -677,15 +682,16 @@ spec:
                         maxLength: 63
                         minLength: 1
                         type: string
-                        description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow
-                          the object's namespace in `spec.allowedNamespaces`.
+                        description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in
+                          another namespace must list this object's namespace in `spec.allowedNamespaces`.
                     required: *id006
                     type: object
                   topic:
                     maxLength: 249
                     minLength: 1
                     type: string
-                    description: Name of the topic in Kafka. It must exist, and have the partitions that records go to.
+                    description: Name of the topic in Kafka. The topic must exist, and must have the partitions that records
+                      are written to.
                     x-kubernetes-validations:
                     - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
                       message: 'target.topic isn''t a name that Kafka allows: use only letters, digits and the characters
@@ -704,8 +710,8 @@ spec:
                             message: 'target.topics.source isn''t a name that Kafka allows: use only letters, digits and the
                               characters "." "_" "-", and neither "." nor ".." alone'
                         topic:
-                          description: Name in Kafka of the topic that its records go to. It must exist, and have the partitions
-                            that records go to.
+                          description: Name in Kafka of the target topic. The topic must exist, and must have the partitions
+                            that records are written to.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -730,11 +736,10 @@ spec:
                     - source
                     x-kubernetes-list-type: map
                   partitioning:
-                    description: 'How a record''s target partition is chosen. `Preserve`: it has the same number as the source
-                      partition. `ByKey`: by the key''s hash, with `spec.partitioner` of the target''s Topic (`Murmur2` unless
-                      set), over the number of partitions that the target has when the job is planned. A record without a
-                      key goes to its source partition''s number modulo that number. `Explicit`: as set in `partition` or
-                      `partitions`.'
+                    description: How a record's target partition is chosen. `Preserve` keeps the source partition's number.
+                      `ByKey` hashes the key with `spec.partitioner` of the target's Topic (`Murmur2` by default), over the
+                      number of partitions that the target has when the plan is made. A record without a key goes to its source
+                      partition's number modulo the target's partition count. `Explicit` uses `partition` or `partitions`.
                     enum:
                     - Preserve
                     - ByKey
@@ -772,10 +777,11 @@ spec:
                     - source
                     x-kubernetes-list-type: map
                   schema:
-                    description: '`Keep`: keys and values are copied unchanged. `Translate`: each schema id is replaced by
-                      the id that the same schema has in the target''s Topic. `Migrate`: each value is written in the current
-                      version of the target''s schema. Records that can''t be converted are handled as `validation.onInvalid`
-                      says. Unless set, records are copied unchanged, with a warning if the target may have another registry.'
+                    description: How schemas are handled. `Keep` copies keys and values unchanged. `Translate` replaces each
+                      schema id with the id of the same schema in the target's Topic. `Migrate` converts each value to the
+                      current version of the target's schema. `validation.onInvalid` determines what happens to records that
+                      can't be converted. By default, records are copied unchanged, with a warning if the target may use a
+                      different registry.
                     enum:
                     - Keep
                     - Translate
@@ -798,8 +804,9 @@ spec:
                             source''s Topic. A schema without versions has the number 1.'
                           format: int64
                         cel:
-                          description: A CEL expression whose result is the value in the target's current schema. It has the
-                            variables of `select.value.cel`; `value` has the shape of the version that wrote it.
+                          description: A CEL expression that returns the value in the target's current schema. It can use
+                            the same variables as `select.value.cel`, and `value` has the fields of the version that it was
+                            written with.
                           maxLength: 4096
                           minLength: 1
                           type: string
@@ -812,8 +819,8 @@ spec:
                     maxItems: 20
                     minItems: 1
                     type: array
-                    description: 'With `schema: Migrate`: expressions for versions that the format''s own rules can''t convert,
-                      or shouldn''t.'
+                    description: 'With `schema: Migrate`: expressions that convert particular schema versions, instead of
+                      the format''s own conversion rules.'
                 type: object
                 x-kubernetes-validations:
                 - message: 'target needs exactly one of the fields topic and topics (for several source topics): set one of
@@ -829,19 +836,19 @@ spec:
                 - message: 'target.migrations works only with target.schema: Migrate: set that, or remove the migrations'
                   rule: '!has(self.migrations) || (has(self.schema) && self.schema == ''Migrate'')'
               redrive:
-                description: 'With `mode: Redrive`: the format of the dead letters, and the topics that they are sent to.'
+                description: 'The format of the dead letters, and the topics that they are sent to. Used with `mode: Redrive`.'
                 properties:
                   format:
-                    description: 'Format of the headers that name the topic which a dead letter comes from. `Connect` (Kafka
-                      Connect with `errors.deadletterqueue.context.headers.enable`): `__connect.errors.topic` and `.partition`.
-                      `Spring` (Spring for Apache Kafka): `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic`
+                    description: 'Format of the headers that identify the topic which a dead letter came from. `Connect` (Kafka
+                      Connect with `errors.deadletterqueue.context.headers.enable`) uses `__connect.errors.topic` and `.partition`.
+                      `Spring` (Spring for Apache Kafka) uses `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic`
                       and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice` (replays with `validation.onInvalid:
-                      DeadLetter`): `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191): `__dlq.errors.topic`,
-                      `.partition` and `.offset`. In this format, a record with neither key nor value is a pointer, and the
-                      replay sends the record that it points to. `SmallRye` (Quarkus): `dead-letter-topic` and `-partition`,
-                      or `delayed-retry-topic` and `-partition`. If a header occurs more than once, Sluice uses the oldest:
-                      that is the first one, or with `SmallRye` the last one. All headers of the format are removed from the
-                      records that are sent, unless `headers.rename` renames them.'
+                      DeadLetter`) uses `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191) uses `__dlq.errors.topic`,
+                      `.partition` and `.offset`. In that format, a record without key and value is a pointer, and the replay
+                      sends the record that it points to. `SmallRye` (Quarkus) uses `dead-letter-topic` and `-partition`,
+                      or `delayed-retry-topic` and `-partition`. If a header occurs more than once, Sluice uses the oldest,
+                      which is the first one, or with `SmallRye` the last one. All headers of the format are removed from
+                      the records that are sent, unless `headers.rename` renames them.'
                     enum:
                     - Connect
                     - Spring
@@ -850,16 +857,16 @@ spec:
                     - SmallRye
                     type: string
                   topics:
-                    description: 'The topics that records may come from, and where they are sent. A record goes to the partition
-                      of its key if the target''s Topic declares `Murmur2`, `CRC32` or `FNV1a` in `spec.partitioner`. Otherwise
-                      it keeps its partition number, unless the target is partitioned differently from the origin: then `Murmur2`
-                      places the key, or with `Custom` the record is unroutable. The job''s credentials are valid for these
-                      topics only.'
+                    description: The topics that records may come from, and where they are sent. A record goes to the partition
+                      of its key if the target's Topic sets `spec.partitioner` to `Murmur2`, `CRC32` or `FNV1a`. Otherwise
+                      the record keeps its partition number, unless the target is partitioned differently from the origin.
+                      In that case, `Murmur2` chooses the partition, or with `Custom` the record is unroutable. The replay's
+                      credentials are valid only for these topics.
                     items:
                       description: Destination of the dead letters of one topic.
                       properties:
                         origin:
-                          description: Name in Kafka of the topic that records come from, as in their headers.
+                          description: Name in Kafka of the topic that the records came from, as it appears in their headers.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -892,19 +899,19 @@ spec:
                     x-kubernetes-list-type: map
                   maxReplays:
                     default: 3
-                    description: 'Highest number of times that a record is replayed, counted in its header `sluice-replay-count`,
-                      which each replay with `provenance: Headers` raises. A record that has reached this number isn''t sent
-                      again, which prevents endless loops. It is counted in `status.progress.exhausted`, and remains in the
-                      dead-letter topic.'
+                    description: 'Maximum number of times that a record is replayed, which prevents endless loops. The count
+                      is kept in the header `sluice-replay-count`, which each replay with `provenance: Headers` increases.
+                      A record that has reached the limit isn''t sent again. It remains in the dead-letter topic, and is counted
+                      in `status.progress.exhausted`.'
                     maximum: 1000
                     minimum: 1
                     type: integer
                     format: int32
                   onUnroutable:
-                    description: 'What happens to a record whose headers don''t name the topic it comes from, or name one
-                      that isn''t in `topics`. `Fail`: the replay fails, and the record isn''t sent; records that were committed
-                      before it stay in their targets. `Skip`: the record is counted (`status.progress.unroutable`) and shown
-                      (`status.progress.invalidRecords`), and remains in the dead-letter topic.'
+                    description: What happens to a record whose headers don't identify its original topic, or refer to a topic
+                      that isn't in `topics`. With `Fail`, the replay fails at that record, and records that were already
+                      sent remain in their targets. With `Skip`, the record remains in the dead-letter topic, and is counted
+                      in `status.progress.unroutable` and shown in `status.progress.invalidRecords`.
                     enum:
                     - Fail
                     - Skip
@@ -915,15 +922,15 @@ spec:
                 - topics
                 type: object
               rewind:
-                description: 'With `mode: Rewind`: the consumer group whose positions are moved, and where to.'
+                description: 'The consumer group to move, and its new offsets. Used with `mode: Rewind`.'
                 properties:
                   group:
-                    description: Name in Kafka of the consumer group.
+                    description: The consumer group's id in Kafka.
                     maxLength: 1000
                     minLength: 1
                     type: string
                   topics:
-                    description: 'Topics whose positions are moved. Default: all in which the group has a position.'
+                    description: 'Topics in which the group is moved. Default: all topics in which it has committed offsets.'
                     items:
                       description: Partitions of one topic.
                       properties:
@@ -937,7 +944,7 @@ spec:
                             message: 'topic isn''t a name that Kafka allows: use only letters, digits and the characters "."
                               "_" "-", and neither "." nor ".." alone'
                         partitions:
-                          description: 'Partitions. Default: all in which the group has a position.'
+                          description: 'Partitions to move. Default: all partitions in which the group has a committed offset.'
                           items:
                             minimum: 0
                             type: integer
@@ -953,7 +960,7 @@ spec:
                     - topic
                     x-kubernetes-list-type: map
                   to:
-                    description: Where the group's positions are moved to.
+                    description: Where the group's committed offsets are moved to.
                     properties:
                       offset:
                         minimum: 0
@@ -963,28 +970,29 @@ spec:
                       time:
                         format: date-time
                         type: string
-                        description: The first record whose timestamp is at or after this time; the partition's end if there
-                          is no such record.
+                        description: Moves to the first record with a timestamp at or after this time, or to the end of the
+                          partition if there is no such record.
                       at:
-                        description: '`Earliest`: the first record that the partition still has. `Latest`: the last stable
-                          offset.'
+                        description: '`Earliest` is the oldest record that is still in the partition. `Latest` is the last
+                          stable offset.'
                         enum:
                         - Earliest
                         - Latest
                         type: string
                       shift:
                         type: integer
-                        description: 'Number of offsets by which positions are moved: forward, or backward if it is negative.'
+                        description: Number of offsets to move by in each partition. A positive number moves forward, and
+                          a negative number moves back.
                         format: int64
                       snapshot:
                         maxLength: 320
                         minLength: 1
                         type: string
-                        description: The positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists
-                          their names.
+                        description: Moves to the offsets in a snapshot in this namespace. `kubectl sluice group snapshots`
+                          lists the snapshots.
                       snapshotAt:
-                        description: The positions that the group had at a given time, taken from its newest snapshot at or
-                          before that time.
+                        description: Moves to the offsets that the group had at a given time, taken from its newest snapshot
+                          at or before that time.
                         properties:
                           time:
                             description: Sluice uses the newest snapshot that was taken at or before this time. The time can't
@@ -998,9 +1006,9 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                              message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                                y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in
-                                days: 183d for six months'
+                              message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                                are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write
+                                months in days: 183d for six months'
                         required:
                         - time
                         type: object
@@ -1010,20 +1018,20 @@ spec:
                       rule: '[has(self.offset), has(self.time), has(self.at), has(self.shift), has(self.snapshot), has(self.snapshotAt)].filter(x,
                         x).size() == 1'
                   onlyBack:
-                    description: Move positions back only, so that the group skips no record. A position that would have to
-                      move forward isn't changed.
+                    description: If true, offsets are only moved back, so that the group skips no records. An offset that
+                      would have to move forward isn't changed.
                     type: boolean
                   onExpired:
-                    description: 'With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted records at the
-                      snapshot''s positions. `Fail`: the Rewind is refused. `Skip`: the group goes to the first records that
-                      are left. Default: `Skip` if `to.snapshot` names a snapshot that was taken for a Rewind or a deletion
-                      window, otherwise `Fail`.'
+                    description: 'With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted the records at
+                      the snapshot''s offsets. `Fail` refuses the Rewind. `Skip` moves the group to the oldest remaining records.
+                      The default is `Skip` if `to.snapshot` refers to a snapshot that was taken for a Rewind or a deletion
+                      window, and otherwise `Fail`.'
                     enum: *id007
                     type: string
                   waitForInactiveSeconds:
                     default: 0
-                    description: How long to wait for the group to have no members. With 0, the Rewind is refused at once
-                      if the group has members.
+                    description: How many seconds to wait for all members to leave the group. With 0, the Rewind is refused
+                      immediately if the group has members.
                     maximum: 604800
                     minimum: 0
                     type: integer
@@ -1038,7 +1046,7 @@ spec:
                 - message: 'onExpired applies only if to.snapshot or to.snapshotAt is set: remove onExpired'
                   rule: '!has(self.onExpired) || has(self.to.snapshot) || has(self.to.snapshotAt)'
               select:
-                description: Which records of the range are copied; all unless set.
+                description: 'Filters that select which records of the range are copied. Default: all records.'
                 properties:
                   key:
                     description: Select records by key.
@@ -1050,7 +1058,7 @@ spec:
                         maxItems: 1000
                         minItems: 1
                         type: array
-                        description: Keys, as UTF-8; one of them has to match.
+                        description: Selects records whose key, read as UTF-8, is in this list.
                       prefix:
                         items:
                           maxLength: 1024
@@ -1059,7 +1067,7 @@ spec:
                         maxItems: 100
                         minItems: 1
                         type: array
-                        description: Beginnings of keys, as UTF-8; one of them has to match.
+                        description: Selects records whose key, read as UTF-8, starts with one of these prefixes.
                       regex:
                         maxLength: 512
                         minLength: 1
@@ -1067,8 +1075,8 @@ spec:
                         description: A regular expression (RE2) that matches part of the key, read as UTF-8. With `^` and
                           `$`, it has to match the whole key.
                       hashRange:
-                        description: 'A percentage of all keys, by murmur2, the hash of Kafka''s default partitioner: `to:
-                          10` takes 10 % of the keys, from all partitions.'
+                        description: 'Selects a percentage of all keys by their murmur2 hash, which Kafka''s default partitioner
+                          uses. For example, `to: 10` selects 10 % of the keys, from all partitions.'
                         properties:
                           from:
                             default: 0
@@ -1112,7 +1120,7 @@ spec:
                           maxItems: 1000
                           minItems: 1
                           type: array
-                          description: Values, as UTF-8; one of them has to match.
+                          description: The header's value, read as UTF-8, must be in this list.
                         prefix:
                           items:
                             maxLength: 1024
@@ -1121,14 +1129,14 @@ spec:
                           maxItems: 100
                           minItems: 1
                           type: array
-                          description: Beginnings of the value, as UTF-8; one of them has to match.
+                          description: The header's value, read as UTF-8, must start with one of these prefixes.
                         regex:
                           maxLength: 512
                           minLength: 1
                           type: string
                           description: A regular expression (RE2) that matches part of the value.
                         absent:
-                          description: Take records without this header.
+                          description: Select records that don't have this header.
                           type: boolean
                       required:
                       - name
@@ -1144,19 +1152,19 @@ spec:
                       conditions.
                     properties:
                       cel:
-                        description: A CEL expression. Records for which it is true are taken. It can use `value` (in the
-                          shape of the current `schema` of the source's Topic, or else read as JSON; `null` for a tombstone),
-                          `valueText` (the bytes of the value as UTF-8, whatever its schema; empty for a tombstone), `schemaId`
-                          and `schemaVersion` (of the version that wrote the value; `null` if unknown), `key` (as UTF-8; `null`
-                          if there is none), `headers` (a map of UTF-8), `keyHex` and `valueHex` (the bytes in hexadecimal,
-                          or `null`), `headersHex` (for each name, a list of such values), `timestamp` (a timestamp), and
-                          `offset` and `partition` of the source.
+                        description: A CEL expression. Records for which it is true are selected. The variables are `value`
+                          (in the shape of the current `schema` of the source's Topic, or read as JSON if there is none; `null`
+                          for a tombstone), `valueText` (the bytes of the value as UTF-8, whatever its schema; empty for a
+                          tombstone), `schemaId` and `schemaVersion` (of the version that the value was written with; `null`
+                          if unknown), `key` (as UTF-8; `null` if there is none), `headers` (a map of UTF-8), `keyHex` and
+                          `valueHex` (the bytes in hexadecimal, or `null`), `headersHex` (for each name, a list of such values),
+                          `timestamp` (a timestamp), and `offset` and `partition` of the source.
                         maxLength: 4096
                         minLength: 1
                         type: string
                       framing:
-                        description: '`Confluent`: the JSON comes after a zero byte and a schema id of four bytes. It isn''t
-                          needed if the source''s Topic has a schema with this `framing`.'
+                        description: Set it to `Confluent` if a zero byte and a four-byte schema id precede the JSON. This
+                          isn't needed if the source's Topic has a schema with this `framing`.
                         enum:
                         - None
                         - Confluent
@@ -1164,9 +1172,10 @@ spec:
                         default: None
                       onError:
                         description: 'What to do with a record for which the expression can''t be evaluated, because its value
-                          can''t be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record.
-                          `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected. With
-                          both, `status.progress.expressionProblems` counts such records by cause.'
+                          can''t be read, a field is missing, or a field has the wrong type. `Fail`: the replay fails, and
+                          reports the record''s offset. `Exclude`: the record is left out (counted in `filtered`). `Include`:
+                          the record is selected. With `Exclude` and `Include`, `status.progress.expressionProblems` counts
+                          such records by cause.'
                         enum:
                         - Fail
                         - Exclude
@@ -1178,7 +1187,7 @@ spec:
                     type: object
                   latestPerKey:
                     default: false
-                    description: Take only the last selected record of each key, which may be a tombstone. Records without
+                    description: Copy only the last selected record of each key, which may be a tombstone. Records without
                       a key are left out.
                     type: boolean
                 type: object
@@ -1195,15 +1204,16 @@ spec:
                     ? h.prefix : [], has(h.regex) ? [h.regex] : [], has(h.absent) && h.absent ? [''absent''] : []]))'
               excludeReplayed:
                 default: false
-                description: Leave out records that a replay has written (those with a header `sluice-replay-job` or `sluice-replay-count`).
+                description: If true, records that a replay wrote are skipped. They are recognized by the header `sluice-replay-job`
+                  or `sluice-replay-count`.
                 type: boolean
               skipPresent:
-                description: Leave out records that the target already has, so that overlapping replays create no duplicates.
+                description: Skips records that are already in the target, so that overlapping replays don't create duplicates.
                 properties:
                   by:
-                    description: 'How records are recognised. `Provenance`: by the header `sluice-replay-source`, which a
-                      replay adds if it has `provenance: Headers`. `Header`: by a header whose value identifies a record.
-                      `Field`: by a field of the value that identifies it.'
+                    description: 'How the replay recognises records that are already in the target. `Provenance`: by the header
+                      `sluice-replay-source`, which a replay adds if it has `provenance: Headers`. `Header`: by a header whose
+                      value identifies a record. `Field`: by a field of the value that identifies it.'
                     enum:
                     - Provenance
                     - Header
@@ -1213,8 +1223,8 @@ spec:
                     maxLength: 249
                     minLength: 1
                     type: string
-                    description: 'With `by: Header`: name of the header. If a record has it more than once, the last one counts.
-                      Records without it are copied.'
+                    description: 'With `by: Header`: name of the header. If a record has it more than once, the last value
+                      is used. Records without it are copied.'
                   field:
                     maxLength: 512
                     type: string
@@ -1233,7 +1243,7 @@ spec:
                 - message: 'skipPresent.field is needed with by: Field, and not allowed otherwise'
                   rule: (self.by == 'Field') == has(self.field)
               headers:
-                description: Headers to leave out or to rename.
+                description: Headers to remove or rename in the copies.
                 properties:
                   drop:
                     description: Names of headers to leave out.
@@ -1248,7 +1258,7 @@ spec:
                       maxLength: 249
                       minLength: 1
                       type: string
-                    description: Headers to rename, as a map from the present name to the new name.
+                    description: Headers to rename, as a map from the current name to the new name.
                     maxProperties: 50
                     type: object
                 type: object
@@ -1258,26 +1268,27 @@ spec:
                 - message: a header can't be both dropped and renamed
                   rule: '!has(self.drop) || !has(self.rename) || !self.drop.exists(name, name in self.rename)'
                 - message: 'headers.rename needs an old and a new name, and the new one can''t start with sluice-replay-:
-                    replays set such headers themselves'
+                    that prefix is reserved for the headers that replays add'
                   rule: '!has(self.rename) || !('''' in self.rename) && self.rename.all(name, !self.rename[name].startsWith(''sluice-replay-''))'
               provenance:
-                description: 'Whether records get headers that tell where they come from. With `Headers`, each record gets
-                  three, which replace headers of the same names. `sluice-replay-job`: namespace/name of the ReplayJob, and
-                  its `runId` if there is one. `sluice-replay-count`: how often the record was replayed. `sluice-replay-source`:
-                  topic/partition/offset; in a copy to another cluster, this begins with namespace/name of the source''s cluster
-                  and a slash.'
+                description: Whether each copy gets headers that identify where it came from. `Headers` adds three headers,
+                  replacing any with the same names. `sluice-replay-job` is the ReplayJob's namespace/name, and its `runId`
+                  if set. `sluice-replay-count` is the number of times that the record was replayed. `sluice-replay-source`
+                  is the original topic/partition/offset. In a copy to another cluster, it is prefixed with the source cluster's
+                  namespace/name and a slash.
                 enum:
                 - None
                 - Headers
                 type: string
                 default: None
               validation:
-                description: Validate values with `spec.schema` of the target's Topic. Without this field, values aren't checked.
+                description: Validates values against `spec.schema` of the target's Topic object. If this field isn't set,
+                  values aren't validated.
                 properties:
                   onInvalid:
                     description: '`Fail`: the replay fails at the first invalid record; records that were committed before
-                      it stay in the target. `Skip`: invalid records are left out and counted. `DeadLetter`: they go to `deadLetterTopic`,
-                      each once, and are counted.'
+                      it remain in the target. `Skip`: invalid records are left out and counted. `DeadLetter`: invalid records
+                      are written to `deadLetterTopic` exactly once, and are counted.'
                     enum:
                     - Fail
                     - Skip
@@ -1288,9 +1299,9 @@ spec:
                     maxLength: 249
                     minLength: 1
                     type: string
-                    description: Name in Kafka of the topic for invalid records. The topic must exist, and have all partition
-                      numbers that are copied from the source. It can't be the source or a target. The records keep partition,
-                      key, value, timestamp and headers, and get `sluice-dead-letter-reason`, `sluice-dead-letter-source`
+                    description: Name in Kafka of the topic for invalid records. The topic must exist, and have every partition
+                      that is copied from the source. It can't be the source or a target. The records keep partition, key,
+                      value, timestamp and headers, and get the headers `sluice-dead-letter-reason`, `sluice-dead-letter-source`
                       (topic/partition/offset) and `sluice-dead-letter-job`.
                     x-kubernetes-validations:
                     - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
@@ -1298,9 +1309,9 @@ spec:
                         characters "." "_" "-", and neither "." nor ".." alone'
                   samples:
                     description: 'How much of a record''s contents is shown in `status.progress.invalidRecords`, in error
-                      messages, and in `status.estimate` of a dry run. `Redacted`: only the record''s position, and which
-                      part of the schema it breaks. `Full`: also a description of the error, and the beginning of key and
-                      value. Everybody who may read ReplayJobs can read what is shown.'
+                      messages, and in `status.estimate` of a dry run. `Redacted`: only the record''s partition and offset,
+                      and the part of the schema that it violates. `Full`: also a description of the error, and the beginning
+                      of key and value. Anyone who can read ReplayJobs can see this information.'
                     enum:
                     - Redacted
                     - Full
@@ -1314,9 +1325,9 @@ spec:
                     choose another'
                   rule: '!has(self.deadLetterTopic) || !self.deadLetterTopic.startsWith(''__'') && !self.deadLetterTopic.startsWith(''sluice-'')'
               ordering:
-                description: 'What to do if the target is compacted or has live writers, where the replay would put old values
-                  after newer ones. `Refuse`: refuse the replay. `AcceptReordering`: copy all records. `SkipSuperseded`: leave
-                  out records if the target has a record of the same key with the same or a later timestamp.'
+                description: What to do if the target is compacted or has active producers, so that the replay would write
+                  old values after newer ones. `Refuse` refuses the replay. `AcceptReordering` copies all records. `SkipSuperseded`
+                  skips a record if the target contains a record with the same key and the same or a later timestamp.
                 enum:
                 - Refuse
                 - AcceptReordering
@@ -1335,68 +1346,71 @@ spec:
                 maxItems: 200
                 minItems: 1
                 type: array
-                description: 'Consent to delivering records again in these topics, whose Topics have `delivery: AtMostOnce`:
-                  by writing to them, or by moving a group back in them. Use their names in Kafka.'
+                description: 'Topics with `delivery: AtMostOnce` in which this replay may deliver records again, either by
+                  writing to them or by moving a group back. Use the topics'' names in Kafka.'
                 x-kubernetes-list-type: set
               dryRun:
                 default: false
-                description: Only make the plan, and show it in the status. Nothing is copied or moved.
+                description: If true, Sluice only makes the plan and shows it in the status. No records are copied, and no
+                  offsets are moved.
                 type: boolean
               runId:
                 maxLength: 64
                 minLength: 1
                 type: string
-                description: A completed replay isn't run again with the same name and spec. To run it again, set another
-                  runId.
+                description: Distinguishes runs of the same replay. A completed replay doesn't run again with the same name
+                  and spec, so set a new `runId` to repeat it.
               pace:
-                description: 'Speed limits. Without them, the replay is as fast as brokers allow. The limits can be changed
-                  while the replay runs: workers follow once the kubelet has brought them the change, usually within a minute.'
+                description: Speed limits. Without them, the replay runs as fast as the brokers allow. You can change the
+                  limits while the replay runs. Workers apply a change once the kubelet has delivered it, usually within a
+                  minute.
                 properties:
                   recordsPerSecond:
                     minimum: 1
                     type: integer
-                    description: Highest number of records written to the target in a second. Batches are split, so that a
-                      transaction has the records of half a second at most. A `read_committed` consumer gets at most three
-                      times this number in any second, and 12 times in any ten seconds. With several workers, that needs a
-                      limit of at least 4 for each.
+                    description: Maximum number of records per second written to the target. Batches are split, so that one
+                      transaction contains at most half a second's worth of records. A `read_committed` consumer receives
+                      at most three times this number in any second, and 12 times in any ten seconds. With several workers,
+                      these bounds require a limit of at least 4 per worker.
                     format: int64
                   bytesPerSecond:
                     minimum: 1024
                     type: integer
-                    description: 'Highest number of bytes written to the target in a second, counted in compressed record
-                      batches. Batches are split as for `recordsPerSecond`. A record that is too large for that is written
-                      alone, and the worker then waits for as long as its size takes. If the replay has its own user in Kafka,
-                      that user gets a quota (`producer_byte_rate`, 10 % above this limit), so that no broker accepts more,
-                      whatever the workers do. The quota is removed at the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`,
-                      the quota is never lower than 4 MiB in 20 s for each worker, because workers write that much in one
-                      transaction until they learn of a new limit.'
+                    description: 'Maximum number of bytes per second written to the target, measured in compressed record
+                      batches. Batches are split as for `recordsPerSecond`. A record that is too large for one transaction''s
+                      share is written alone, and the worker then waits long enough to stay within the limit. If the replay
+                      has its own Kafka user, Sluice also sets a quota for that user (`producer_byte_rate`, 10% above this
+                      limit), so that the brokers enforce the limit too. The quota is removed when the replay finishes. With
+                      `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is at least 4 MiB per 20 s for each worker,
+                      because workers write that much in one transaction until they receive a new limit.'
                     format: int64
                   original:
-                    description: Write the records of each partition at the intervals of their timestamps, beginning with
-                      the partition's first record in the range. If other limits delay records, the replay makes up for at
-                      most one second of the delay.
+                    description: Writes the records of each partition with the same gaps as between their timestamps, starting
+                      with the partition's first record in the range. If other limits delay records, the replay makes up for
+                      at most one second of the delay.
                     properties:
                       factor:
                         default: 1.0
-                        description: 'Speed, as a multiple of the original speed: with 2, the records of ten minutes are replayed
-                          in five.'
+                        description: Speed as a multiple of the original speed. For example, with 2, ten minutes of records
+                          are replayed in five minutes.
                         maximum: 100000
                         minimum: 0.01
                         type: number
                       longestGapSeconds:
                         minimum: 1
                         type: integer
-                        description: 'Longest interval between two records. Longer intervals are shortened to this many seconds,
-                          so all later records are written earlier. Default: no limit, however far apart the timestamps are.'
+                        description: 'Maximum time to wait between two records, in seconds. Longer gaps are shortened to this
+                          time, so all later records are written earlier. Default: no limit, however far apart the timestamps
+                          are.'
                         format: int64
                     type: object
                   holdWhile:
                     description: 'Conditions under which the replay pauses: while consumers are behind, or while brokers throttle
-                      it.'
+                      the replay.'
                     properties:
                       consumerGroup:
-                        description: A consumer group that has to keep up. Workers read its lag every two seconds, and pause
-                          while they can't read it.
+                        description: A consumer group that must keep up with the replay. Workers check its lag every two seconds,
+                          and also pause if they can't read the lag.
                         properties:
                           group:
                             description: Group id in the target's cluster (`status.groupId` of a ConsumerGroup).
@@ -1415,22 +1429,22 @@ spec:
                             maxItems: 100
                             minItems: 1
                             type: array
-                            description: 'Names in Kafka of the topics in which the group''s lag counts. Default: those that
-                              the replay writes to.'
+                            description: 'The topics in which the group''s lag is measured, by their names in Kafka. Default:
+                              the replay''s targets.'
                             x-kubernetes-list-type: set
                           lagAbove:
-                            description: 'The replay pauses while the group''s lag, summed over all partitions, is above this
-                              number of records. If the number is below the number of partitions, Sluice uses the number of
-                              partitions instead: groups never commit past the last transaction marker, so each partition
-                              may keep a lag of 1. In partitions without a committed offset, all records count as lag.'
+                            description: The replay pauses while the group's total lag is above this number of records. If
+                              this number is lower than the number of partitions, Sluice uses the number of partitions instead.
+                              The reason is that groups never commit past the last transaction marker, so each partition may
+                              keep a lag of 1. In a partition without a committed offset, all records count as lag.
                             minimum: 1
                             type: integer
                             format: int64
                           resumeAt:
                             minimum: 0
                             type: integer
-                            description: The replay continues at this lag or less; half of `lagAbove` unless set, so that
-                              it doesn't stop and start all the time.
+                            description: 'A paused replay continues when the lag falls to this number. Default: half of `lagAbove`,
+                              so that the replay doesn''t constantly stop and start.'
                             format: int64
                         required:
                         - group
@@ -1441,8 +1455,8 @@ spec:
                           rule: '!has(self.resumeAt) || self.resumeAt <= self.lagAbove'
                       throttled:
                         default: false
-                        description: Pause all writes while any broker of the target throttles the replay for exceeding a
-                          quota. Without this, only writes to that broker wait.
+                        description: If true, all writes pause while any broker of the target throttles the replay for exceeding
+                          a quota. Otherwise, only writes to that broker wait.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -1455,32 +1469,32 @@ spec:
                   rule: has(self.recordsPerSecond) || has(self.bytesPerSecond) || has(self.original) || has(self.holdWhile)
               parallelism:
                 default: 1
-                description: 'Number of workers; partitions are distributed among them by size. It can be changed while the
-                  replay runs: the remaining work is then distributed again.'
+                description: Number of workers. Partitions are distributed among the workers by size. If you change this while
+                  the replay runs, the remaining work is redistributed.
                 maximum: 100
                 minimum: 1
                 type: integer
                 format: int32
               backoffLimit:
                 default: 6
-                description: How many times failed workers may be restarted, counted over all workers. Outages of Kafka and
-                  lost machines don't count.
+                description: How many times failed workers may be restarted, in total for all workers. Kafka outages and lost
+                  Kubernetes nodes don't count.
                 maximum: 1000
                 minimum: 0
                 type: integer
                 format: int32
               template:
-                description: Additions to the workers' pods. If they change while the replay runs, its pods are replaced.
+                description: Settings for the worker pods. If you change them while the replay runs, the pods are replaced.
                 properties:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Further labels.
+                    description: Additional labels.
                     type: object
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Further annotations.
+                    description: Additional annotations.
                     type: object
                   nodeSelector:
                     additionalProperties:
@@ -1497,7 +1511,7 @@ spec:
                           description: Key of the taint. If empty, all keys match.
                         operator:
                           type: string
-                          description: How key and value are compared; `Equal` unless set.
+                          description: How the key and the value are compared. Defaults to `Equal`.
                         value:
                           type: string
                           description: Value of the taint.
@@ -1506,14 +1520,15 @@ spec:
                           description: Effect of the taint. If empty, all effects match.
                         tolerationSeconds:
                           type: integer
-                          description: Seconds for which `NoExecute` is tolerated; forever unless set.
+                          description: How many seconds the pod tolerates a `NoExecute` taint. By default, there is no limit.
                           format: int64
                       type: object
                     type: array
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
+                      nodes.
                   topologySpreadConstraints:
                     description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
                       different zones.
@@ -1521,25 +1536,25 @@ spec:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
                         maxSkew:
-                          description: How unevenly pods may be spread.
+                          description: Largest permitted difference between the numbers of pods in two domains.
                           type: integer
                           format: int64
                         topologyKey:
-                          description: Label of Kubernetes nodes over whose values pods are spread.
+                          description: Label of Kubernetes nodes. Each of its values is a domain over which pods are spread.
                           type: string
                         whenUnsatisfiable:
                           description: '`DoNotSchedule` or `ScheduleAnyway`.'
                           type: string
                         labelSelector:
-                          description: Pods that are counted.
+                          description: Selects the pods that are counted in each domain.
                           properties:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels with these values.
+                              description: Labels that an object must have, with exactly these values.
                               type: object
                             matchExpressions:
-                              description: Further conditions, all of which have to hold.
+                              description: Label selector requirements. An object must meet all of them.
                               items:
                                 description: A condition on one label.
                                 properties:
@@ -1550,7 +1565,7 @@ spec:
                                     description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values to compare with, if the operator is `In` or `NotIn`.
                                     items:
                                       type: string
                                     type: array
@@ -1572,7 +1587,8 @@ spec:
                           format: int64
                         nodeAffinityPolicy:
                           type: string
-                          description: '`Honor` or `Ignore` node affinity.'
+                          description: Whether the pod's node affinity is respected (`Honor`) or not (`Ignore`) when domains
+                            are counted.
                         nodeTaintsPolicy:
                           type: string
                           description: '`Honor` or `Ignore` taints.'
@@ -1600,36 +1616,35 @@ spec:
                     properties:
                       runAsNonRoot:
                         type: boolean
-                        description: 'Can only be `true`: Sluice runs nothing as root.'
+                        description: Must be `true`, because Sluice runs nothing as root.
                       runAsUser:
                         maximum: 2147483647
                         minimum: 1
                         type: integer
-                        description: User that runs the containers, and owns the files on the volumes; 1001 unless set. OpenShift
-                          may require one from the namespace's range.
+                        description: User that runs the containers and owns the files on the volumes. Defaults to 1001. OpenShift
+                          may require a user from the namespace's range.
                         format: int32
                       runAsGroup:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
-                        description: Group of the user that runs the containers; 1001 unless set.
+                        description: Group of the user that runs the containers. Defaults to 1001.
                         format: int32
                       fsGroup:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
-                        description: Group that the volumes belong to; 1001 unless set.
+                        description: Group that owns the volumes. Defaults to 1001.
                         format: int32
                       fsGroupChangePolicy:
                         type: string
-                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
-                          unless set.
+                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`. Defaults to `OnRootMismatch`.
                       supplementalGroups:
                         items:
                           type: integer
                           format: int64
                         type: array
-                        description: Further groups of the user that runs the containers.
+                        description: Additional groups of the user that runs the containers.
                       supplementalGroupsPolicy:
                         type: string
                         description: Whether the groups that the image defines for the user apply as well.
@@ -1643,11 +1658,11 @@ spec:
                         description: SELinux labels.
                       seLinuxChangePolicy:
                         type: string
-                        description: How volumes get their SELinux labels.
+                        description: How SELinux labels are applied to volumes.
                       seccompProfile:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Seccomp profile; `RuntimeDefault` unless set.
+                        description: Seccomp profile. Defaults to `RuntimeDefault`.
                       sysctls:
                         items:
                           type: object
@@ -1665,23 +1680,23 @@ spec:
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
-                        description: Whether the container may gain privileges; `false` unless set.
+                        description: Whether the container may gain privileges. Defaults to `false`.
                       capabilities:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Capabilities; all are dropped unless set.
+                        description: Linux capabilities. By default, all are dropped.
                       privileged:
                         type: boolean
-                        description: 'Can only be `false`: Sluice runs nothing privileged.'
+                        description: Must be `false`, because Sluice runs no privileged containers.
                       procMount:
                         type: string
                         description: How `/proc` is mounted.
                       readOnlyRootFilesystem:
                         type: boolean
-                        description: Whether the root file system is read-only; `true` unless set.
+                        description: Whether the root file system is read-only. Defaults to `true`.
                       runAsNonRoot:
                         type: boolean
-                        description: 'Can only be `true`: Sluice runs nothing as root.'
+                        description: Must be `true`, because Sluice runs nothing as root.
                       runAsUser:
                         type: integer
                         description: Not allowed here. Set it in `template.securityContext` instead.
@@ -1704,24 +1719,24 @@ spec:
                         description: 'Seccomp profile. Default: the pod''s.'
                     type: object
                     x-kubernetes-validations:
-                    - message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext, and
-                        leave them out here'
+                    - message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext instead'
                       rule: '!has(self.runAsUser) && !has(self.runAsGroup)'
-                    - message: 'this container never runs as root or privileged: leave out runAsNonRoot and privileged, or
-                        set runAsNonRoot: true and privileged: false'
+                    - message: 'this container never runs as root or privileged: remove runAsNonRoot and privileged, or set
+                        runAsNonRoot: true and privileged: false'
                       rule: (!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)
                   resources:
-                    description: Requests and limits of each worker. Amounts that aren't set are those of the chart's `replays.resources`,
-                      or else requests of 100m CPU and 160Mi, and a limit of 320Mi. A lower memory limit is refused.
+                    description: Requests and limits of each worker. Unset values come from the chart's `replays.resources`,
+                      or default to requests of 100m CPU and 160Mi of memory, and a limit of 320Mi. A lower memory limit is
+                      rejected.
                     properties:
                       requests:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Amounts that are reserved, by resource (such as `cpu`).
+                        description: Resource requests of the container, such as `cpu` and `memory`.
                       limits:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Amounts that may not be exceeded, by resource.
+                        description: Resource limits of the container, such as `cpu` and `memory`.
                     type: object
                   env:
                     description: Environment variables of the workers.
@@ -1735,7 +1750,8 @@ spec:
                           type: string
                         value:
                           type: string
-                          description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                          description: Value of the variable. `$(OTHER)` is replaced by the value of a variable defined earlier
+                            in the list.
                         valueFrom:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1749,20 +1765,20 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - message: 'variables that begin with LD_, PYTHON, SLUICE_ decide what the worker runs, so only Sluice
-                        sets them: remove them from env'
+                    - message: 'variables that start with LD_, PYTHON, SLUICE_ control which code the worker runs, so only
+                        Sluice may set them: remove them from env'
                       rule: self.all(v, !(v.name in []) && !['LD_', 'PYTHON', 'SLUICE_'].exists(p, v.name.startsWith(p)))
                 type: object
               activeDeadlineSeconds:
                 minimum: 1
                 type: integer
-                description: Seconds after which the replay fails. The time stops while the replay is suspended, and starts
-                  from zero when it is resumed, as with a Kubernetes Job.
+                description: Time limit in seconds, after which the replay fails. As with a Kubernetes Job, the timer stops
+                  while the replay is suspended, and restarts from zero when it is resumed.
                 format: int64
               ttlSecondsAfterFinished:
                 minimum: 0
                 type: integer
-                description: Seconds after which the finished object is deleted; it is kept unless set.
+                description: Number of seconds after which a finished ReplayJob is deleted. By default, it is kept.
                 format: int64
             required:
             - clusterRef
@@ -1788,47 +1804,47 @@ spec:
                 and can''t have target, rewind, skipPresent or ordering: SkipSuperseded'
               rule: self.mode != 'Redrive' || (has(self.source) && has(self.redrive) && self.provenance == 'Headers' && !has(self.target)
                 && !has(self.rewind) && !has(self.skipPresent) && self.ordering != 'SkipSuperseded')
-            - message: 'dead letters can''t go to the topic that they are in: set another target in redrive.topics'
+            - message: 'dead letters can''t be sent to the topic that they are read from: set another target in redrive.topics'
               rule: '!has(self.redrive) || !has(self.source) || !has(self.source.topic) || !self.redrive.topics.exists(t,
                 (has(t.target) ? t.target : t.origin) == self.source.topic)'
-            - message: 'the selection and changes of records can''t be changed after a replay was created: delete it, or create
-                another ReplayJob'
+            - message: 'the fields that select or change records can''t be changed after a replay was created: delete it,
+                or create another ReplayJob'
               rule: has(self.select) == has(oldSelf.select) && has(self.headers) == has(oldSelf.headers) && (!has(self.headers)
                 || self.headers == oldSelf.headers) && self.provenance == oldSelf.provenance && self.excludeReplayed == oldSelf.excludeReplayed
                 && has(self.skipPresent) == has(oldSelf.skipPresent) && (!has(self.skipPresent) || self.skipPresent == oldSelf.skipPresent)
                 && has(self.validation) == has(oldSelf.validation) && (!has(self.validation) || self.validation == oldSelf.validation)
-            - message: 'in mode Copy, each topic of source.topics needs an entry in target.topics, and the other way round:
-                set a target for each'
+            - message: 'in mode Copy, each topic of source.topics needs an entry in target.topics, and vice versa: set a target
+                for each source topic'
               rule: '!has(self.source) || (has(self.source.topics) == (has(self.target) && has(self.target.topics)) && (!has(self.source.topics)
                 || (self.source.topics.size() == self.target.topics.size() && self.source.topics.all(s, self.target.topics.exists(t,
                 t.source == s.topic)))))'
-            - message: 'two source topics can''t go to one target: create a ReplayJob for each'
+            - message: 'two source topics can''t go to one target: create a separate ReplayJob for each source topic'
               rule: '!has(self.target) || !has(self.target.topics) || self.target.topics.all(t, self.target.topics.exists_one(o,
                 o.topic == t.topic))'
-            - message: 'a topic can''t be copied onto itself, nor onto another source topic of the same replay, because records
-                would be duplicated: choose another target. To have a consumer group read records again, use kubectl sluice
+            - message: 'a topic can''t be copied onto itself or onto another source topic of the same replay, because records
+                would be duplicated: choose another target. To make a consumer group read records again, use kubectl sluice
                 group rewind, or mode: Rewind. To read an earlier topic of that name from an archive, set source.archive.topicId'
               rule: '!has(self.source) || !has(self.target) || has(self.target.clusterRef) || (has(self.source.archive) &&
                 has(self.source.archive.topicId)) || (has(self.source.topic) && has(self.target.topic) ? self.source.topic
                 != self.target.topic : !has(self.source.topics) || !has(self.target.topics) || !self.target.topics.exists(t,
                 self.source.topics.exists(s, s.topic == t.topic)))'
-            - message: 'validation.deadLetterTopic can be neither a source nor a target: choose another topic'
+            - message: 'validation.deadLetterTopic can''t be a source or a target of the replay: choose another topic'
               rule: '!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.source) || !has(self.target)
                 || ((has(self.target.clusterRef) || (has(self.source.topic) ? self.source.topic != self.validation.deadLetterTopic
                 : !has(self.source.topics) || !self.source.topics.exists(s, s.topic == self.validation.deadLetterTopic)))
                 && (has(self.target.topic) ? self.target.topic != self.validation.deadLetterTopic : !self.target.topics.exists(t,
                 t.topic == self.validation.deadLetterTopic)))'
-            - message: 'validation.deadLetterTopic can be neither a source nor a target: choose another topic'
+            - message: 'validation.deadLetterTopic can''t be a source or a target of the replay: choose another topic'
               rule: '!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.redrive) || !has(self.source)
                 || ((!has(self.source.topic) || self.source.topic != self.validation.deadLetterTopic) && !self.redrive.topics.exists(t,
                 (has(t.target) ? t.target : t.origin) == self.validation.deadLetterTopic))'
-            - message: 'target.clusterRef names the source''s cluster: remove it, or set another cluster'
+            - message: 'target.clusterRef refers to the source''s cluster: remove it, or set another cluster'
               rule: '!has(self.target) || !has(self.target.clusterRef) || self.target.clusterRef.name != self.clusterRef.name
                 || (has(self.target.clusterRef.__namespace__) ? !has(self.clusterRef.__namespace__) || self.target.clusterRef.__namespace__
                 != self.clusterRef.__namespace__ : has(self.clusterRef.__namespace__))'
-            - message: 'ordering: SkipSuperseded and skipPresent can''t be used with this target.partitioning: they search
-                the target''s partition of the same number, but records go to other partitions. Remove ordering: SkipSuperseded
-                and skipPresent, or set target.partitioning: Preserve'
+            - message: 'ordering: SkipSuperseded and skipPresent can''t be used with this target.partitioning, because they
+                search the target partition with the same number, while the records go to other partitions. Remove ordering:
+                SkipSuperseded and skipPresent, or set target.partitioning: Preserve'
               rule: '!has(self.target) || self.target.partitioning == ''Preserve'' || (self.ordering != ''SkipSuperseded''
                 && !has(self.skipPresent))'
             - message: 'allowRepeatsIn can''t be changed after a replay was created: delete it, or create another ReplayJob'
@@ -1848,7 +1864,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -1859,14 +1876,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -1874,7 +1891,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -1890,7 +1907,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               phase:
-                description: State of the replay.
+                description: Current phase of the replay.
                 enum:
                 - Pending
                 - Planned
@@ -1908,13 +1925,13 @@ spec:
                 type: string
                 description: 'With `source.deadLettersOf`: the group''s dead-letter topic when the replay was planned.'
               plan:
-                description: The frozen plan of a Copy.
+                description: The plan of a Copy or a Redrive, which fixes the range of offsets to copy.
                 properties:
                   hash:
                     description: Hash of this plan.
                     type: string
                   plannedAt:
-                    description: When the range was frozen.
+                    description: When the plan was made.
                     format: date-time
                     type: string
                   sourceTopicId:
@@ -1969,10 +1986,10 @@ spec:
                             target''s values are read or written.'
                         schemaMap:
                           items:
-                            description: A version of the source's schema, and the schema that its records name in the target.
+                            description: A version of the source's schema, and the schema that its records use in the target.
                             properties:
                               key:
-                                description: Whether it is a version of the keys' schema.
+                                description: Whether this is a version of the key schema.
                                 type: boolean
                               version:
                                 description: Number of the version.
@@ -1980,11 +1997,11 @@ spec:
                                 format: int64
                               fromId:
                                 type: integer
-                                description: Its schema id in the source.
+                                description: Schema id in the source.
                                 format: int64
                               fromGuid:
                                 type: string
-                                description: Its GUID in the source.
+                                description: GUID in the source.
                               toId:
                                 type: integer
                                 description: Schema id in the target.
@@ -1993,9 +2010,9 @@ spec:
                                 type: string
                                 description: GUID in the target.
                               by:
-                                description: '`Id`: only the id changes. `Rules`: values are converted by the format''s rules.
-                                  `Expression`: by an entry of `target.migrations`. `Invalid`: the target doesn''t have this
-                                  schema, so its records are invalid.'
+                                description: How values are converted. With `Id`, only the schema id changes. `Rules` uses
+                                  the format's own rules, and `Expression` uses an entry of `target.migrations`. `Invalid`
+                                  means that the target doesn't have this schema, so its records are invalid.
                                 enum: &id008
                                 - Id
                                 - Rules
@@ -2006,29 +2023,29 @@ spec:
                                 items:
                                   type: string
                                 type: array
-                                description: 'Fields of this version that consumers of the target won''t see: the target''s
-                                  schema lacks them, or the expression doesn''t read them.'
+                                description: Fields of this version that consumers of the target won't see, because the target's
+                                  schema doesn't include them or the expression doesn't read them.
                               defaultedFields:
                                 items:
                                   type: string
                                 type: array
-                                description: Fields of the target's schema that get their default, or stay unset.
+                                description: Fields of the target's schema that are set to their default, or remain unset.
                               notes:
                                 items:
                                   type: string
                                 type: array
-                                description: Other changes of values, and values that can't be converted.
+                                description: Other changes to values, and values that can't be converted.
                               unlisted:
                                 type: integer
-                                description: Number of further entries of these three lists, for which the plan has no room.
-                                  `notes` is cut first, and `droppedFields` last.
+                                description: Number of entries omitted from `notes`, `defaultedFields` and `droppedFields`
+                                  to keep the plan small. `notes` is shortened first, and `droppedFields` last.
                                 format: int64
                             required: &id009
                             - version
                             - by
                             type: object
                           type: array
-                          description: 'With `target.schema: Translate` or `Migrate`: what becomes of each version.'
+                          description: 'With `target.schema: Translate` or `Migrate`: how each schema version is converted.'
                         targetPartitions:
                           type: integer
                           description: 'With `target.partitioning: ByKey`: number of the target''s partitions over which keys
@@ -2063,7 +2080,7 @@ spec:
                           format: date-time
                           type: string
                           description: 'With `format: ShareGroup`: when the cluster was restored from an archive. Earlier
-                            dead letters point to the offsets that `origin` had before, so they count as unresolvable.'
+                            dead letters point to offsets from before the restore, so they count as unresolvable.'
                         target:
                           description: The topic that the dead letters are sent to.
                           type: string
@@ -2076,8 +2093,8 @@ spec:
                           format: int64
                         byKey:
                           type: boolean
-                          description: Whether records go to the partitions of their keys. Otherwise they keep the partition
-                            numbers that they had in `origin`, where the target has those partitions.
+                          description: Whether each record's partition is chosen by its key. Otherwise a record keeps the
+                            partition number that it had in `origin`, if the target has that partition.
                       required:
                       - origin
                       - target
@@ -2089,19 +2106,19 @@ spec:
                   fromTime:
                     format: date-time
                     type: string
-                    description: Records before this time are left out.
+                    description: Records before this time are skipped.
                   toTime:
                     format: date-time
                     type: string
-                    description: Records at or after this time are left out.
+                    description: Records at or after this time are skipped.
                   schemaHash:
                     type: string
-                    description: 'With `validation`: hash of the target''s schema, which is frozen with the plan. For a Redrive,
-                      the hash covers the schemas of all its targets.'
+                    description: 'With `validation`: hash of the target''s schema when the plan was made. For a Redrive, the
+                      hash covers the schemas of all its targets.'
                   sourceSchemaHash:
                     type: string
-                    description: 'Hash of the schema with which the source''s values are read. The schema is frozen with the
-                      plan, with all its versions. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`,
+                    description: 'Hash of the schema with which the source''s values are read, including all its versions,
+                      as it was when the plan was made. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`,
                       and only if values can''t be read as plain JSON.'
                   targetSchemaHash:
                     type: string
@@ -2109,10 +2126,10 @@ spec:
                       values are read or written.'
                   schemaMap:
                     items:
-                      description: A version of the source's schema, and the schema that its records name in the target.
+                      description: A version of the source's schema, and the schema that its records use in the target.
                       properties:
                         key:
-                          description: Whether it is a version of the keys' schema.
+                          description: Whether this is a version of the key schema.
                           type: boolean
                         version:
                           description: Number of the version.
@@ -2120,11 +2137,11 @@ spec:
                           format: int64
                         fromId:
                           type: integer
-                          description: Its schema id in the source.
+                          description: Schema id in the source.
                           format: int64
                         fromGuid:
                           type: string
-                          description: Its GUID in the source.
+                          description: GUID in the source.
                         toId:
                           type: integer
                           description: Schema id in the target.
@@ -2133,36 +2150,36 @@ spec:
                           type: string
                           description: GUID in the target.
                         by:
-                          description: '`Id`: only the id changes. `Rules`: values are converted by the format''s rules. `Expression`:
-                            by an entry of `target.migrations`. `Invalid`: the target doesn''t have this schema, so its records
-                            are invalid.'
+                          description: How values are converted. With `Id`, only the schema id changes. `Rules` uses the format's
+                            own rules, and `Expression` uses an entry of `target.migrations`. `Invalid` means that the target
+                            doesn't have this schema, so its records are invalid.
                           enum: *id008
                           type: string
                         droppedFields:
                           items:
                             type: string
                           type: array
-                          description: 'Fields of this version that consumers of the target won''t see: the target''s schema
-                            lacks them, or the expression doesn''t read them.'
+                          description: Fields of this version that consumers of the target won't see, because the target's
+                            schema doesn't include them or the expression doesn't read them.
                         defaultedFields:
                           items:
                             type: string
                           type: array
-                          description: Fields of the target's schema that get their default, or stay unset.
+                          description: Fields of the target's schema that are set to their default, or remain unset.
                         notes:
                           items:
                             type: string
                           type: array
-                          description: Other changes of values, and values that can't be converted.
+                          description: Other changes to values, and values that can't be converted.
                         unlisted:
                           type: integer
-                          description: Number of further entries of these three lists, for which the plan has no room. `notes`
-                            is cut first, and `droppedFields` last.
+                          description: Number of entries omitted from `notes`, `defaultedFields` and `droppedFields` to keep
+                            the plan small. `notes` is shortened first, and `droppedFields` last.
                           format: int64
                       required: *id009
                       type: object
                     type: array
-                    description: 'With `target.schema: Translate` or `Migrate`: what becomes of each version.'
+                    description: 'With `target.schema: Translate` or `Migrate`: how each schema version is converted.'
                   deadLetterTopicId:
                     type: string
                     description: 'With `onInvalid: DeadLetter`: Kafka''s id of the dead-letter topic.'
@@ -2171,9 +2188,9 @@ spec:
                     type: integer
                     format: int64
                   partitions:
-                    description: Range by partition.
+                    description: The range of each partition.
                     items:
-                      description: The frozen range of one partition.
+                      description: The planned range of one partition.
                       properties:
                         topic:
                           type: string
@@ -2198,19 +2215,19 @@ spec:
                         fromTime:
                           format: date-time
                           type: string
-                          description: 'Start time for this partition: earlier records are left out. Present only if the partitions
-                            have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.fromTime`.'
+                          description: Start time for this partition; earlier records are skipped. Present only if the partitions
+                            have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.fromTime`.
                         toTime:
                           format: date-time
                           type: string
-                          description: 'End time for this partition: records at or after it are left out. Present only if
-                            the partitions have different start or end times, or if `source.range.overrides` is set. Otherwise
-                            see `plan.toTime`.'
+                          description: End time for this partition; records at or after it are skipped. Present only if the
+                            partitions have different start or end times, or if `source.range.overrides` is set. Otherwise
+                            see `plan.toTime`.
                         unreadFrom:
                           type: integer
-                          description: 'For a range that ends at a time: first offset that the replay doesn''t read, because
-                            all records that Sluice sampled from there on are later than the range. Missing if no record of
-                            the range can come after the offset in `end`. To read the whole partition, set `source.range.readToEnd`.'
+                          description: For a range that ends at a time, the offset at which the replay stops reading, because
+                            all records that Sluice sampled after it are later than the range. Omitted if no record of the
+                            range can come after the offset in `end`. To read the whole partition, set `source.range.readToEnd`.
                           format: int64
                       required:
                       - partition
@@ -2224,12 +2241,12 @@ spec:
                       The plan's hash doesn't cover this field.
                     properties:
                       epoch:
-                        description: How often partitions were reassigned to workers. Results of workers with an earlier assignment
-                          don't count.
+                        description: Number of times that partitions were reassigned to workers. Results from workers with
+                          an earlier assignment are ignored.
                         type: integer
                         format: int64
                       parallelism:
-                        description: '`spec.parallelism` of this assignment.'
+                        description: The value of `spec.parallelism` for this assignment.
                         type: integer
                         format: int64
                       shards:
@@ -2247,7 +2264,7 @@ spec:
                         type: array
                       producers:
                         default: 0
-                        description: Highest number of workers so far. Each of them may have left a transaction open.
+                        description: Highest number of workers so far. Each of those workers may have left a transaction open.
                         type: integer
                         format: int64
                     required:
@@ -2275,13 +2292,13 @@ spec:
                       - Custom
                       type: string
                     type: object
-                    description: 'With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of the targets''
-                      Topics, by topic. Others use `Murmur2`.'
+                    description: 'With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of each target''s
+                      Topic object. Targets that aren''t listed use `Murmur2`.'
                   expressionRules:
                     type: integer
-                    description: 'With `select.value` or `target.schema: Migrate`: version of the rules by which workers evaluate
-                      expressions and migrate values. It is set when the replay begins, and missing if a release before 0.4.0
-                      began it. The plan''s hash doesn''t cover this field.'
+                    description: 'With `select.value` or `target.schema: Migrate`: version of the rules that workers use to
+                      evaluate expressions and migrate values. It is set when the replay starts, and omitted if a release
+                      before 0.4.0 started the replay. The plan''s hash doesn''t cover this field.'
                     format: int64
                   warnings:
                     description: Warnings to read before the replay runs.
@@ -2296,32 +2313,33 @@ spec:
                 - offsets
                 type: object
               estimate:
-                description: 'With `dryRun`, for a Copy or a Redrive: estimate of what the replay would write. Missing if
-                  the range is empty or can''t be read. Also missing if the replay needs approval, or if its workers would
-                  get no credentials, because the estimate reveals contents of records.'
+                description: For a dry run of a Copy or a Redrive, an estimate of what the replay would write. Omitted if
+                  the range is empty or can't be read. Also omitted if the replay needs approval or its workers wouldn't get
+                  credentials, because the estimate reveals information about the records.
                 properties:
                   records:
-                    description: About how many records would be written. Records that `latestPerKey`, `SkipSuperseded` and
-                      `skipPresent` would leave out count as written, because their number isn't known.
+                    description: Estimated number of records that would be written. It includes records that `latestPerKey`,
+                      `SkipSuperseded` or `skipPresent` would skip, because a sample can't show how many those are.
                     type: integer
                     format: int64
                   bytes:
-                    description: About how many bytes would be written, counted in compressed record batches.
+                    description: Estimated size of the compressed record batches that would be written, in bytes.
                     type: integer
                     format: int64
                   invalid:
                     default: 0
-                    description: 'With `validation`: about how many records are invalid.'
+                    description: 'With `validation`: estimated number of invalid records.'
                     type: integer
                     format: int64
                   expressionProblems:
                     items:
-                      description: The records that give the expression in `select.value` the same kind of problem, and one
-                        example.
+                      description: The number of records for which the expression in `select.value` has one kind of problem,
+                        with an example.
                       properties:
                         cause:
-                          description: With `DifferentTypes`, the expression has a result, but has compared values of different
-                            types, which are never equal. With the other causes, it can't be evaluated.
+                          description: The kind of problem. `DifferentTypes` means that the expression returned a result,
+                            but compared values of different types, which are never equal. All other causes mean that it can't
+                            be evaluated.
                           enum: &id010
                           - NotJSON
                           - UnknownSchemaId
@@ -2349,7 +2367,7 @@ spec:
                           type: integer
                           format: int64
                         reason:
-                          description: The problem of the example. It doesn't quote the record.
+                          description: What went wrong for the example record. The record's contents aren't included.
                           type: string
                       required: &id011
                       - cause
@@ -2359,12 +2377,12 @@ spec:
                       - reason
                       type: object
                     type: array
-                    description: About how many records the expression in `select.value` can't be evaluated for, by cause,
-                      and in about how many it compares different types. Rare causes may be missing from the sample.
+                    description: Estimated numbers of records for which the expression in `select.value` can't be evaluated
+                      or compares different types, by cause. Rare causes may be missing from the sample.
                   seconds:
                     type: integer
-                    description: About how long the replay would take after its workers have started, in seconds. It is based
-                      on `pace` or on the usual speed of workers; brokers may be slower. Missing if `pace.original.longestGapSeconds`
+                    description: Estimated duration in seconds, from when the workers have started. It is based on `pace`
+                      or on the usual speed of workers, and the brokers may be slower. Omitted if `pace.original.longestGapSeconds`
                       is set.
                     format: int64
                   lookedAt:
@@ -2437,10 +2455,10 @@ spec:
                           format: int64
                         version:
                           type: integer
-                          description: Version of the source's schema that wrote the value.
+                          description: Version of the source's schema that the value was written with.
                           format: int64
                         before:
-                          description: The value in the source, decoded as JSON. A long one is cut.
+                          description: The value in the source, decoded as JSON. Long values are truncated.
                           type: string
                         after:
                           type: string
@@ -2475,17 +2493,17 @@ spec:
                     type: string
                   snapshot:
                     type: string
-                    description: Name of the snapshot with all positions that the group had before the Rewind.
+                    description: Name of the snapshot that contains all of the group's offsets from before the Rewind.
                   moved:
-                    description: Number of positions that are moved. The group's other positions need no change.
+                    description: Number of partitions in which the group is moved. Its other partitions need no change.
                     type: integer
                     format: int64
                   backward:
-                    description: Offsets that the group consumes again, because positions move back.
+                    description: Total number of offsets by which the group moves back, and which it consumes again.
                     type: integer
                     format: int64
                   forward:
-                    description: Offsets that the group never consumes, because positions move forward.
+                    description: Total number of offsets by which the group moves forward, and which it never consumes.
                     type: integer
                     format: int64
                   skipped:
@@ -2494,9 +2512,10 @@ spec:
                       most this many records.
                     format: int64
                   positions:
-                    description: The positions that are moved, in order. If there are more than 100, those that move furthest.
+                    description: The old and new offset of each partition that is moved. With more than 100 partitions, only
+                      the largest moves are listed.
                     items:
-                      description: The way of one position.
+                      description: The old and new committed offset of one partition.
                       properties:
                         topic:
                           description: Topic.
@@ -2520,7 +2539,7 @@ spec:
                       type: object
                     type: array
                   warnings:
-                    description: Warnings to read before the group's positions are moved.
+                    description: Warnings to read before the group is moved.
                     items:
                       type: string
                     type: array
@@ -2554,7 +2573,7 @@ spec:
                     format: int64
                   filtered:
                     default: 0
-                    description: Records that `select` or `excludeReplayed` left out.
+                    description: Records that `select` or `excludeReplayed` filtered out.
                     type: integer
                     format: int64
                   unevaluated:
@@ -2565,12 +2584,13 @@ spec:
                     format: int64
                   expressionProblems:
                     items:
-                      description: The records that give the expression in `select.value` the same kind of problem, and one
-                        example.
+                      description: The number of records for which the expression in `select.value` has one kind of problem,
+                        with an example.
                       properties:
                         cause:
-                          description: With `DifferentTypes`, the expression has a result, but has compared values of different
-                            types, which are never equal. With the other causes, it can't be evaluated.
+                          description: The kind of problem. `DifferentTypes` means that the expression returned a result,
+                            but compared values of different types, which are never equal. All other causes mean that it can't
+                            be evaluated.
                           enum: *id010
                           type: string
                         records:
@@ -2589,38 +2609,39 @@ spec:
                           type: integer
                           format: int64
                         reason:
-                          description: The problem of the example. It doesn't quote the record.
+                          description: What went wrong for the example record. The record's contents aren't included.
                           type: string
                       required: *id011
                       type: object
                     type: array
-                    description: The records of `unevaluated` by cause, and those in which the expression has compared different
-                      types. `kubectl sluice replay report` prints the command that lists the unevaluated ones.
+                    description: The records in `unevaluated` by cause, and the records for which the expression compared
+                      different types. `kubectl sluice replay report` prints a command that lists the unevaluated records.
                   superseded:
                     default: 0
-                    description: 'Records that `ordering: SkipSuperseded` left out, because the target has newer records with
-                      their keys.'
+                    description: 'Records that `ordering: SkipSuperseded` skipped, because the target contains newer records
+                      with the same keys.'
                     type: integer
                     format: int64
                   present:
                     default: 0
-                    description: 'Records that `skipPresent` left out, because the target has them already. In a Redrive:
-                      dead letters of share groups that stand for the same record as a later one.'
+                    description: Records that `skipPresent` skipped, because they are already in the target. In a Redrive,
+                      share group dead letters that refer to the same record as a later dead letter.
                     type: integer
                     format: int64
                   invalid:
                     default: 0
-                    description: Records that are invalid, and were left out (`validation`).
+                    description: Records that failed `validation`, and weren't copied to the target.
                     type: integer
                     format: int64
                   exhausted:
                     default: 0
-                    description: Dead letters that weren't sent back, because they were replayed `maxReplays` times already.
+                    description: Dead letters that weren't sent back, because they had already been replayed `maxReplays`
+                      times.
                     type: integer
                     format: int64
                   unroutable:
                     default: 0
-                    description: Dead letters that weren't sent back, because their headers don't name an allowed origin.
+                    description: Dead letters that weren't sent back, because their headers don't refer to an allowed origin.
                     type: integer
                     format: int64
                   unresolvable:
@@ -2631,8 +2652,9 @@ spec:
                     format: int64
                   copies:
                     default: 0
-                    description: 'Of `records`: dead letters of share groups that were sent without the original''s headers
-                      and timestamp. The original no longer exists, and Kafka''s copy has only key and value.'
+                    description: Share group dead letters that were sent without the original record's headers and timestamp,
+                      because the original no longer exists and Kafka's copy has only key and value. They are also counted
+                      in `records`.
                     type: integer
                     format: int64
                   expired:
@@ -2643,20 +2665,20 @@ spec:
                     format: int64
                   checksum:
                     default: 0
-                    description: Sum of the CRC-32C of all record batches written. The target's log has the same checksums
-                      (`kafka-dump-log.sh` shows them), unless its brokers recompress.
+                    description: Sum of the CRC-32C checksums of all record batches written. The target's log contains the
+                      same checksums (`kafka-dump-log.sh` shows them), unless its brokers recompress the batches.
                     type: integer
                     format: int64
                   invalidRecords:
-                    description: 'Examples of records that are invalid, or that can''t be sent back: the first ones of their
-                      partitions.'
+                    description: Examples of records that are invalid or can't be sent back. The examples are the first such
+                      records in their partitions.
                     items:
                       description: A record of the source whose value isn't what the target's schema says, or that can't be
                         sent back.
                       properties:
                         topic:
                           type: string
-                          description: Source topic of the record. Present only if the replay has several.
+                          description: Source topic of the record. Set only if the replay has several source topics.
                         partition:
                           description: Partition of the record.
                           type: integer
@@ -2687,21 +2709,20 @@ spec:
                     format: int64
                   secondsLeft:
                     type: integer
-                    description: Estimated time to completion.
+                    description: Estimated number of seconds until the replay completes.
                     format: int64
                   holding:
                     type: string
-                    description: What the workers wait for before they write more (`pace.holdWhile`); missing if they don't
-                      wait.
+                    description: Why the workers are paused by `pace.holdWhile`. Omitted if they aren't paused.
                   outage:
-                    description: Outage of Kafka that the replay waits for. It doesn't count towards `backoffLimit`.
+                    description: A Kafka outage that is blocking the replay. It doesn't count toward `backoffLimit`.
                     properties:
                       since:
                         description: When the outage began.
                         format: date-time
                         type: string
                       reason:
-                        description: 'Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if Kafka answers.'
+                        description: 'Reason of the `Ready` condition: `KafkaUnreachable`, or `Running` if Kafka responds.'
                         type: string
                       message:
                         description: The latest error.
@@ -2712,8 +2733,8 @@ spec:
                     - message
                     type: object
                   positions:
-                    description: Committed position in each partition, in the order of `plan.partitions`. If Sluice later
-                      finds a lower position in Kafka, the committed one was lost, and the replay fails.
+                    description: The offset that the replay has reached in each source partition, in the order of `plan.partitions`.
+                      If Sluice later finds a lower position in Kafka, the committed position was lost, and the replay fails.
                     items:
                       type: integer
                       format: int64
@@ -2738,8 +2759,8 @@ spec:
                     - Undo
                     type: string
                   handled:
-                    description: Requests that Sluice has carried out, and won't repeat, the latest last. Each entry has the
-                      action, and the start of the SHA-256 of the annotation's value.
+                    description: Requests that Sluice has carried out and won't repeat, oldest first. Each entry contains
+                      the action and the start of the SHA-256 of the annotation's value.
                     items:
                       type: string
                     type: array
@@ -2747,7 +2768,7 @@ spec:
                 - wanted
                 type: object
               approval:
-                description: Approvals with which the replay began, if it needed any.
+                description: The approvals with which the replay started, if it needed any.
                 properties:
                   planHash:
                     description: Hash of the plan that was approved.
@@ -2759,13 +2780,13 @@ spec:
                   approvers:
                     description: Users who approved the plan.
                     items:
-                      description: Somebody who approved a plan.
+                      description: A user who approved a plan.
                       properties:
                         user:
                           description: Name of the user, as the API server authenticated them.
                           type: string
                         at:
-                          description: Time of the request, by the clock of the operator that admitted it.
+                          description: Time of the request, according to the clock of the operator that admitted it.
                           type: string
                       required:
                       - user
@@ -2773,7 +2794,7 @@ spec:
                       type: object
                     type: array
                   brokenGlass:
-                    description: Who started the replay without the needed approvals, if somebody did.
+                    description: The break-glass override, if someone started the replay without its required approvals.
                     properties:
                       user:
                         description: Name of the user, as the API server authenticated them.
@@ -2782,7 +2803,7 @@ spec:
                         description: Reason that the user gave.
                         type: string
                       at:
-                        description: Time of the request, by the clock of the operator that admitted it.
+                        description: Time of the request, according to the clock of the operator that admitted it.
                         type: string
                     required:
                     - user
@@ -2796,12 +2817,12 @@ spec:
               startTime:
                 format: date-time
                 type: string
-                description: 'When the workers were started or resumed. For a Rewind: when it began to wait for its group,
-                  or was resumed. `activeDeadlineSeconds` counts from here.'
+                description: When the workers were started or resumed. For a Rewind, when it started waiting for its group
+                  or was resumed. `activeDeadlineSeconds` is measured from this time.
               completionTime:
                 format: date-time
                 type: string
-                description: When the replay ended, successfully or not.
+                description: When the replay finished, whether or not it succeeded.
               traceId:
                 type: string
                 description: Id of the replay's trace in OpenTelemetry. Only set if the operator sends traces.

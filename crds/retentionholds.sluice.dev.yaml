@@ -38,7 +38,7 @@ spec:
             description: The topics to hold, and the reason.
             properties:
               clusterRef:
-                description: The cluster that has the topics.
+                description: The cluster that contains the topics.
                 properties:
                   name:
                     description: Name of the MessagingCluster.
@@ -49,13 +49,13 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
               topics:
-                description: Names in Kafka of the topics whose records are all kept.
+                description: Kafka names of the topics to hold. All records of these topics are kept.
                 items:
                   maxLength: 249
                   minLength: 1
@@ -76,9 +76,9 @@ spec:
               until:
                 maxLength: 40
                 type: string
-                description: The last day of the hold, in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`.
-                  `T00:00:00Z`, which Kustomize adds to a date without quotes, means the whole day too. If it isn't set, the
-                  hold lasts until it is released.
+                description: The last day of the hold in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`.
+                  The time `T00:00:00Z`, which Kustomize adds to an unquoted date, also means the end of that day. If this
+                  isn't set, the hold lasts until it is released.
                 x-kubernetes-validations:
                 - rule: self.matches('^\\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\\d|3[01])(T([01]\\d|2[0-3]):[0-5]\\d:[0-5]\\dZ)?$')
                   message: until must be a date such as 2027-12-31, or a time in UTC such as 2027-12-31T18:00:00Z
@@ -95,7 +95,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -106,14 +107,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -121,7 +122,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -151,8 +152,8 @@ spec:
                       description: The topic's `cleanup.policy` before the hold. Sluice restores it when the hold ends.
                       type: string
                     overridden:
-                      description: True if `cleanup.policy` was set on the topic itself. If false, the topic gets the cluster's
-                        default back when the hold ends.
+                      description: True if `cleanup.policy` was set on the topic itself. If false, the topic returns to the
+                        cluster's default when the hold ends.
                       type: boolean
                     denied:
                       description: Operations on the topic that Sluice denies to all users for as long as the topic is held.
@@ -176,7 +177,7 @@ spec:
               heldSince:
                 format: date-time
                 type: string
-                description: When the hold had taken full effect.
+                description: When the hold took full effect.
               firstOffsets:
                 additionalProperties:
                   type: integer

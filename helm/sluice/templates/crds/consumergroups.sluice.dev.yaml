@@ -53,8 +53,8 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
@@ -81,8 +81,8 @@ spec:
                 description: Producers that are slowed while the group is behind, or a disk is nearly full.
                 properties:
                   users:
-                    description: Users that Sluice slows. A quota applies to all topics that a user writes to; `status.backpressure.users`
-                      lists these topics.
+                    description: Users whose producers Sluice may slow down. A quota applies to all topics that a user writes
+                      to; `status.backpressure.users` lists these topics.
                     items:
                       description: Reference to a User of the same cluster.
                       properties:
@@ -95,8 +95,8 @@ spec:
                           maxLength: 63
                           minLength: 1
                           type: string
-                          description: Namespace of the User, if it isn't the group's own. That User must list the group's
-                            namespace in `spec.backpressure.allowedNamespaces`.
+                          description: Namespace of the User, if it differs from the ConsumerGroup's namespace. That User
+                            must list the group's namespace in `spec.backpressure.allowedNamespaces`.
                       required:
                       - name
                       type: object
@@ -104,22 +104,22 @@ spec:
                     minItems: 1
                     type: array
                   minBytesPerSecond:
-                    description: 'Lowest limit: bytes a second that each of these Users may always write to each broker. A
-                      producer has to be able to send its full buffer within its `delivery.timeout.ms`. With the defaults
-                      of Java clients, set at least 300000 for each producer of a User.'
+                    description: Minimum quota, in bytes per second for each User and broker. Choose a value at which a producer
+                      can send its full buffer within its `delivery.timeout.ms`. With the defaults of Java clients, set at
+                      least 300000 for each producer of a User.
                     minimum: 1024
                     type: integer
                     format: int64
                   after:
                     maxLength: 32
                     type: string
-                    description: 'Time for which the group must be behind before producers are slowed, so that more consumers
-                      can start first. Default: `5m`. If a disk is nearly full, producers are slowed at once.'
+                    description: 'How long the group must be behind before Sluice slows producers, which gives more consumers
+                      time to start. Default: `5m`. If a disk is nearly full, producers are slowed immediately.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   causes:
                     items:
                       description: A reason to slow producers.
@@ -130,23 +130,24 @@ spec:
                     maxItems: 2
                     minItems: 1
                     type: array
-                    description: '`Lag`: the group misses its `lagObjective`. `Disk`: a broker''s disk is nearly full (`room:
-                      Low` in the cluster''s `status.storage`); this doesn''t work with external clusters. Default: both.'
+                    description: 'When to slow producers. `Lag`: the group exceeds its `lagObjective`. `Disk`: a broker''s
+                      disk is nearly full (`room: Low` in the cluster''s `status.storage`), which Sluice can''t detect on
+                      external clusters. Default: both.'
                     x-kubernetes-list-type: set
                 required:
                 - users
                 - minBytesPerSecond
                 type: object
               startPosition:
-                description: 'Position that Sluice commits in each partition without a committed offset, while the group has
-                  no members. The position applies again where committed offsets have expired, unless `snapshots` is set;
-                  `Latest` then skips no records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are
-                  added later start at their first record. While the group has members, their `auto.offset.reset` decides
-                  instead: set it to `earliest`.'
+                description: Where the group starts in partitions without a committed offset. Sluice commits this offset while
+                  the group has no members. It does so again if offsets expire, unless `snapshots` is set. In that case, `Latest`
+                  doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are added later
+                  start at their first record. While the group has members, their `auto.offset.reset` applies instead, so
+                  set it to `earliest`.
                 properties:
                   from:
-                    description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset
-                      is committed, and the members'' `auto.offset.reset` decides.'
+                    description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, Sluice
+                      commits no offset, and the consumers'' `auto.offset.reset` applies.'
                     enum:
                     - Earliest
                     - Latest
@@ -157,11 +158,11 @@ spec:
                   time:
                     format: date-time
                     type: string
-                    description: 'With `from: Time`: the group starts at the first record at or after this time. It needs
-                      its zone, as in `2026-11-01T00:00:00Z`.'
+                    description: 'With `from: Time`: the group starts at the first record at or after this time. Include the
+                      time zone, as in `2026-11-01T00:00:00Z`.'
                 type: object
                 x-kubernetes-validations:
-                - message: 'startPosition.time is needed with from: Time, and not allowed otherwise'
+                - message: 'startPosition.time is required with from: Time, and isn''t allowed with other values of from'
                   rule: (self.from == 'Time') == has(self.time)
                 default:
                   from: Earliest
@@ -169,15 +170,15 @@ spec:
                 description: Take snapshots of the committed offsets, and restore offsets from the newest one when they expire.
                 properties:
                   every:
-                    description: 'Time between two snapshots, from `1m` to `1d`. They follow the clock in UTC: with `1h`,
-                      one is taken in the last 30 seconds of each hour.'
+                    description: 'Time between two snapshots, from `1m` to `1d`. The schedule is aligned to UTC: with `1h`,
+                      a snapshot is taken in the last 30 seconds of each hour.'
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   keep:
                     description: Number of scheduled snapshots that are kept. Older ones are removed.
                     maximum: 500
@@ -186,7 +187,7 @@ spec:
                     format: int32
                 type: object
                 x-kubernetes-validations:
-                - message: snapshots.every has to be between 1m and 1d
+                - message: snapshots.every must be between 1m and 1d
                   rule: '!has(self.every) || !self.every.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || ((self.every.contains(''y'') ? int(self.every.substring(0, self.every.indexOf(''y''))) * 31536000000
                     : 0) + (self.every.contains(''w'') ? int(self.every.substring(self.every.indexOf(''y'') + 1, self.every.indexOf(''w'')))
@@ -210,10 +211,10 @@ spec:
                 maxLength: 1000
                 minLength: 1
                 type: string
-                description: Consent to deleting a group that existed before this object (see `status.origin`). Set it to
-                  the group's id. The group is then deleted with the object if `deletionPolicy` is `Delete`.
+                description: Confirms the deletion of a group that existed before this object (see `status.origin`). Set it
+                  to the group's id. The group is then deleted with the object if `deletionPolicy` is `Delete`.
               lagObjective:
-                description: How far behind the group may be.
+                description: The maximum lag that is acceptable for the group.
                 properties:
                   maxRecords:
                     minimum: 0
@@ -235,11 +236,11 @@ spec:
                       such as 99.9. The rest is the group's error budget.
                 type: object
                 x-kubernetes-validations:
-                - message: 'targetPercent needs a limit for the lag: set maxRecords or maxSeconds'
+                - message: 'targetPercent requires a lag limit: set maxRecords or maxSeconds'
                   rule: '!has(self.targetPercent) || has(self.maxRecords) || has(self.maxSeconds)'
               type:
-                description: '`Share`: a share group, whose members take records as from a queue (Kafka 4.2). Default: `Consumer`,
-                  for all other groups.'
+                description: '`Share`: a share group, whose members consume records like a queue (Kafka 4.2 or later). Default:
+                  `Consumer`, for all other groups.'
                 enum:
                 - Consumer
                 - Share
@@ -251,25 +252,25 @@ spec:
                     maximum: 32767
                     minimum: 2
                     type: integer
-                    description: Attempts to deliver a record, after which Kafka stops delivering it (`share.delivery.count.limit`).
+                    description: Maximum number of times that Kafka delivers a record (`share.delivery.count.limit`).
                     format: int32
                   lockDuration:
                     maxLength: 32
                     type: string
-                    description: Time for a member to acknowledge a record, after which Kafka delivers it again (`share.record.lock.duration.ms`).
+                    description: How long a member has to acknowledge a record before Kafka delivers it again (`share.record.lock.duration.ms`).
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   maxLocks:
                     maximum: 1000000
                     minimum: 1
                     type: integer
-                    description: Records of one partition that may be in flight at a time (`share.partition.max.record.locks`).
+                    description: Maximum number of in-flight records per partition (`share.partition.max.record.locks`).
                     format: int32
                   isolationLevel:
-                    description: With `ReadCommitted`, members get no records of open or aborted transactions (`share.isolation.level`).
+                    description: With `ReadCommitted`, members don't receive records from open or aborted transactions (`share.isolation.level`).
                     enum:
                     - ReadCommitted
                     - ReadUncommitted
@@ -328,7 +329,8 @@ spec:
             x-kubernetes-validations:
             - message: 'groupId can''t be changed: create another ConsumerGroup'
               rule: has(self.groupId) == has(oldSelf.groupId) && (!has(self.groupId) || self.groupId == oldSelf.groupId)
-            - message: 'backpressure needs to know when the group is behind: set lagObjective, or backpressure.causes: [Disk]'
+            - message: 'backpressure requires a lag objective to detect that the group is behind: set lagObjective, or set
+                backpressure.causes: [Disk]'
               rule: '!has(self.backpressure) || has(self.lagObjective) || (has(self.backpressure.causes) && !(''Lag'' in self.backpressure.causes))'
             - message: 'type can''t be changed, because Kafka can''t change the type of a group: create another ConsumerGroup'
               rule: (has(self.type) && self.type == 'Share') == (has(oldSelf.type) && oldSelf.type == 'Share')
@@ -337,11 +339,11 @@ spec:
             - message: 'Kafka writes the dead letters of a share group in its own format: remove deadLetters.format'
               rule: '!(has(self.type) && self.type == ''Share'') || !has(self.deadLetters) || !has(self.deadLetters.format)
                 || self.deadLetters.format == ''ShareGroup'''
-            - message: 'a share group that consumes its own dead letters would write them again for ever: remove the dead-letter
-                topic from spec.topics'
+            - message: 'a share group can''t consume its own dead-letter topic, because failed records would loop forever:
+                remove the dead-letter topic from spec.topics'
               rule: '!(has(self.type) && self.type == ''Share'') || !has(self.deadLetters) || !(self.deadLetters.topic in
                 self.topics)'
-            - message: 'a share group has no committed offsets: remove snapshots'
+            - message: 'a share group has no committed offsets to take snapshots of: remove spec.snapshots'
               rule: '!(has(self.type) && self.type == ''Share'') || !has(self.snapshots)'
             - message: 'Sluice doesn''t delete share groups: remove deletionPolicy, and use kafka-share-groups.sh --delete'
               rule: '!(has(self.type) && self.type == ''Share'') || !has(self.deletionPolicy) || self.deletionPolicy != ''Delete'''
@@ -350,7 +352,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -361,14 +364,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -376,7 +379,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -396,12 +399,12 @@ spec:
                 description: Group id in Kafka.
               clusterId:
                 type: string
-                description: Cluster id of the Kafka that has the group.
+                description: Cluster id of the Kafka cluster that stores the group.
               backpressure:
-                description: The Users that the group may slow, and their present limits.
+                description: The Users that the group may slow, and their current limits.
                 properties:
                   users:
-                    description: The Users of `spec.backpressure.users`.
+                    description: The Users listed in `spec.backpressure.users`.
                     items:
                       description: A User that the group may slow, and the limit that the group asks for.
                       properties:
@@ -416,19 +419,19 @@ spec:
                             type: string
                           type: array
                           description: Other topics that the User's ACLs let it write to. Its writes to them are slowed too.
-                            `*` stands for any characters.
+                            `*` matches any characters.
                         problem:
                           type: string
                           description: Why the User can't be slowed.
                         bytesPerSecond:
                           type: integer
-                          description: Bytes a second that the User may write to each broker. Present only while the User
+                          description: Bytes per second that the User may write to each broker. Present only while the User
                             is slowed.
                           format: int64
                         measuredBytesPerSecond:
                           type: integer
-                          description: Bytes a second by which the User's topics grew on the busiest broker, before the User
-                            was slowed. When Sluice has raised the limit to this rate again, it removes the limit.
+                          description: Growth of the User's topics on the busiest broker before the User was slowed, in bytes
+                            per second. Sluice removes the limit when it has raised the limit back to this rate.
                           format: int64
                         changedAt:
                           format: date-time
@@ -436,7 +439,7 @@ spec:
                           description: When Sluice last lowered or raised the limit.
                         raises:
                           type: integer
-                          description: How often Sluice has raised the limit since it last lowered it.
+                          description: Number of times that Sluice has raised the limit since it last lowered it.
                           format: int64
                       required:
                       - name
@@ -452,7 +455,7 @@ spec:
                   behindSince:
                     format: date-time
                     type: string
-                    description: Since when the group has been behind. `spec.backpressure.after` counts from this time.
+                    description: When the group fell behind. The delay in `spec.backpressure.after` starts at this time.
                   until:
                     format: date-time
                     type: string
@@ -470,7 +473,7 @@ spec:
                 description: Scheduled and manual snapshots.
                 properties:
                   clusterId:
-                    description: Cluster id of the Kafka that has the snapshots.
+                    description: Cluster id of the Kafka cluster that stores the snapshots.
                     type: string
                   kept:
                     description: Names of the snapshots, the newest last. Each name contains the snapshot's time in UTC.
@@ -493,16 +496,16 @@ spec:
                     format: date-time
                     type: string
                     description: 'A time after which the group is known to have been active: it was created, or it had members
-                      and committed. If all its offsets vanish less than `offsets.retention.minutes` after this time, they
-                      can''t have expired, so somebody has deleted the group.'
+                      and committed. If all its offsets disappear less than `offsets.retention.minutes` after this time, they
+                      can''t have expired, so someone has deleted the group.'
                   lastLoss:
                     type: string
-                    description: When offsets of the group last vanished, and what Sluice did.
+                    description: When offsets of the group last disappeared, and what Sluice did.
                 required:
                 - clusterId
                 type: object
               notices:
-                description: 'What happened to the group''s positions within the last day: the latest notice of each reason.'
+                description: 'Warnings about the group''s offsets from the last day: the latest one for each reason.'
                 items:
                   description: Something that happened to the group's positions.
                   properties:
@@ -510,7 +513,7 @@ spec:
                       description: Reason of the Event that reported it.
                       type: string
                     at:
-                      description: When Sluice last found it.
+                      description: When Sluice last detected the problem.
                       format: date-time
                       type: string
                     message:
@@ -522,7 +525,8 @@ spec:
                       type: boolean
                     records:
                       type: integer
-                      description: 'With `PositionOutOfRange`: highest number of records that were deleted unconsumed.'
+                      description: 'With `PositionOutOfRange`: the maximum number of records that were deleted before the
+                        group read them.'
                       format: int64
                   required:
                   - reason
@@ -594,7 +598,7 @@ spec:
                       description: The committed offset, if there is one.
                       format: int64
                     since:
-                      description: Since when records have been waiting there.
+                      description: The time since which records have been waiting in the partition.
                       format: date-time
                       type: string
                   required:
@@ -626,7 +630,7 @@ spec:
                   type: object
                 type: array
               lagReport:
-                description: Lag in each partition. Present only while `kubectl sluice group show` asks for it.
+                description: Lag in each partition. Present only while `kubectl sluice group show` requests it.
                 properties:
                   request:
                     description: Value of the annotation that requested this report.
@@ -695,13 +699,13 @@ spec:
                       type: integer
                       format: int64
                     type: object
-                    description: By partition, the first offset that no completed Redrive has read.
+                    description: For each partition, the first offset that no completed Redrive has read.
                   redrivenBy:
                     items:
                       type: string
                     type: array
-                    description: 'The latest completed Redrives that took dead letters, each with the topics that it sent
-                      them to: three at most, the newest first.'
+                    description: The last three completed Redrives that read dead letters, newest first, each with the topics
+                      that it sent them to.
                   starts:
                     items:
                       type: integer
@@ -716,8 +720,8 @@ spec:
                         format: date-time
                         type: string
                       records:
-                        description: Highest number of records affected. The count starts again after a day in which Sluice
-                          found none.
+                        description: Maximum number of affected records. The count is reset after a day in which Sluice found
+                          no such records.
                         type: integer
                         format: int64
                       message:
@@ -735,11 +739,10 @@ spec:
                     items:
                       type: string
                     type: array
-                    description: 'The most frequent reasons among the latest waiting dead letters, from their headers: five
-                      at most.'
+                    description: The five most frequent failure reasons in the headers of the latest waiting dead letters.
                   report:
                     description: Number and age of the waiting dead letters. Present only while `kubectl sluice group show`
-                      asks for them.
+                      requests them.
                     properties:
                       request:
                         description: Value of the annotation that requested this report.
@@ -779,14 +782,14 @@ spec:
               unstartedTopicIds:
                 additionalProperties:
                   type: string
-                description: Kafka's ids of the topics in which the group has yet to get an offset.
+                description: Kafka's ids of the topics in which the group doesn't have an offset yet.
                 type: object
               partitions:
                 additionalProperties:
                   type: integer
                   format: int64
-                description: Number of partitions that the group knows, by topic. The group consumes partitions that are added
-                  later from their first record on, and the number grows when it has offsets there.
+                description: Number of partitions in which the group has started, by topic. The group reads partitions that
+                  are added later from their first record, and the number grows once it has offsets for them.
                 type: object
             type: object
             default:
@@ -795,7 +798,7 @@ spec:
         - rule: '!has(oldSelf.spec.clusterRef) || self.spec.clusterRef == oldSelf.spec.clusterRef || (has(oldSelf.status)
             && has(oldSelf.status.conditions) && !has(oldSelf.status.groupId) && !has(oldSelf.status.origin) && oldSelf.status.conditions.exists(c,
             c.type == ''Ready'' && c.reason == ''ClusterNotFound''))'
-          message: 'clusterRef can''t be changed, unless Sluice has never found the cluster: create another ConsumerGroup'
+          message: 'clusterRef can''t be changed after Sluice has found the cluster: create another ConsumerGroup'
           fieldPath: .spec.clusterRef
     subresources:
       status: {}

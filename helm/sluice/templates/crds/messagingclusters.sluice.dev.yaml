@@ -43,25 +43,25 @@ spec:
             properties:
               version:
                 type: string
-                description: 'Kafka version: 4.3.1, 4.4.0. Default: the newest of these when the cluster is created; the status
-                  records that version.'
+                description: 'Kafka version: 4.3.1, 4.4.0. Defaults to the newest of these versions when the cluster is created.
+                  The status records the chosen version.'
               image:
                 minLength: 1
                 type: string
-                description: 'Broker image. Default: the operator''s image for this version. `version` has to be the Kafka
-                  version in the image.'
+                description: Broker image. Defaults to Sluice's image for the Kafka version. `version` must match the Kafka
+                  version in the image.
               nodePools:
                 items:
                   description: 'Nodes that are alike: same roles, storage, zones and resources.'
                   properties:
                     name:
-                      description: Name of the pool; part of the names of its nodes.
+                      description: Name of the pool, which becomes part of its nodes' names.
                       maxLength: 20
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$')
-                        message: the name of a pool may have lower-case letters, digits and - only, has to start with a letter
-                          and can't end with a hyphen
+                        message: the name of a pool must start with a letter, contain only lower-case letters, digits and
+                          -, and not end with a hyphen
                     roles:
                       description: '`controller`, `broker` or both.'
                       items:
@@ -99,8 +99,9 @@ spec:
                           type: string
                           description: 'Storage class. Default: the Kubernetes cluster''s default class.'
                         encryption:
-                          description: '`Required`: Sluice creates volumes only with a storage class that is known to encrypt
-                            them, and reports volumes that aren''t known to be encrypted. Setting it restarts nothing.'
+                          description: With `Required`, Sluice creates volumes only with a storage class that is known to
+                            encrypt them, and reports volumes that aren't known to be encrypted. Setting this field restarts
+                            no nodes.
                           enum:
                           - Required
                           type: string
@@ -108,8 +109,8 @@ spec:
                       - size
                       type: object
                       x-kubernetes-validations:
-                      - message: 'storageClassName can''t be changed: Kubernetes has no way to move a volume. Add a pool with
-                          the other class, and remove this one'
+                      - message: storageClassName can't be changed, because Kubernetes can't move a volume to another class.
+                          Add a pool with the new class, and remove this pool
                         rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName)
                           || self.storageClassName == oldSelf.storageClassName)
                     zones:
@@ -118,23 +119,23 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$')
-                          message: each entry of zones has to be the value of a label, such as eu-west-1a
+                          message: each entry of zones must be a valid label value, such as eu-west-1a
                       maxItems: 20
                       minItems: 1
                       type: array
-                      description: Zones over which the nodes are spread evenly, by the values of the label that `rackTopologyKey`
-                        names. Each node stays in its zone, and Kafka gets the zone as `broker.rack`. Consumers with `client.rack`
-                        read from a replica in their own zone. A node that has a volume keeps the zone of that volume, so
-                        the list has to include it. Can't be combined with `rack`.
+                      description: Zones over which the nodes are spread evenly, as values of the label in `rackTopologyKey`.
+                        Each node remains in its zone, which becomes its `broker.rack`. Consumers with `client.rack` read
+                        from a replica in their own zone. A node that already has a volume keeps the zone of that volume,
+                        so the list must include that zone. Can't be combined with `rack`.
                       x-kubernetes-list-type: set
                     rack:
                       minLength: 1
                       type: string
-                      description: Rack (zone) of these nodes. Kafka gets it as `broker.rack`. The pods run only on Kubernetes
-                        nodes that have this value in the label that `rackTopologyKey` names.
+                      description: Rack (zone) of these nodes, which becomes their `broker.rack`. The pods run only on Kubernetes
+                        nodes whose `rackTopologyKey` label is set to this value.
                     rackTopologyKey:
                       default: topology.kubernetes.io/zone
-                      description: Label of Kubernetes nodes that names the rack or zone.
+                      description: Label of Kubernetes nodes that identifies the rack or zone.
                       type: string
                     resources:
                       description: Requests and limits of the Kafka container.
@@ -142,11 +143,11 @@ spec:
                         requests:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Amounts that are reserved, by resource (such as `cpu`).
+                          description: Resource requests of the container, such as `cpu` and `memory`.
                         limits:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Amounts that may not be exceeded, by resource.
+                          description: Resource limits of the container, such as `cpu` and `memory`.
                       type: object
                     jvm:
                       description: The Java virtual machine.
@@ -160,7 +161,7 @@ spec:
                           - rule: self.matches('^[1-9][0-9]{0,9}[kKmMgG]$')
                             message: heap has to be a number and k, m or g, such as 2g
                         options:
-                          description: Further options of `java`, one word each.
+                          description: Additional options for `java`. Each entry is one argument without spaces.
                           items:
                             maxLength: 1000
                             type: string
@@ -176,12 +177,12 @@ spec:
                         labels:
                           additionalProperties:
                             type: string
-                          description: Further labels.
+                          description: Additional labels.
                           type: object
                         annotations:
                           additionalProperties:
                             type: string
-                          description: Further annotations.
+                          description: Additional annotations.
                           type: object
                         nodeSelector:
                           additionalProperties:
@@ -198,7 +199,7 @@ spec:
                                 description: Key of the taint. If empty, all keys match.
                               operator:
                                 type: string
-                                description: How key and value are compared; `Equal` unless set.
+                                description: How the key and the value are compared. Defaults to `Equal`.
                               value:
                                 type: string
                                 description: Value of the taint.
@@ -207,14 +208,16 @@ spec:
                                 description: Effect of the taint. If empty, all effects match.
                               tolerationSeconds:
                                 type: integer
-                                description: Seconds for which `NoExecute` is tolerated; forever unless set.
+                                description: How many seconds the pod tolerates a `NoExecute` taint. By default, there is
+                                  no limit.
                                 format: int64
                             type: object
                           type: array
                         affinity:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.
+                          description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
+                            nodes.
                         topologySpreadConstraints:
                           description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
                             different zones.
@@ -222,25 +225,26 @@ spec:
                             description: Constraint on the spread of pods over Kubernetes nodes.
                             properties:
                               maxSkew:
-                                description: How unevenly pods may be spread.
+                                description: Largest permitted difference between the numbers of pods in two domains.
                                 type: integer
                                 format: int64
                               topologyKey:
-                                description: Label of Kubernetes nodes over whose values pods are spread.
+                                description: Label of Kubernetes nodes. Each of its values is a domain over which pods are
+                                  spread.
                                 type: string
                               whenUnsatisfiable:
                                 description: '`DoNotSchedule` or `ScheduleAnyway`.'
                                 type: string
                               labelSelector:
-                                description: Pods that are counted.
+                                description: Selects the pods that are counted in each domain.
                                 properties:
                                   matchLabels:
                                     additionalProperties:
                                       type: string
-                                    description: Labels with these values.
+                                    description: Labels that an object must have, with exactly these values.
                                     type: object
                                   matchExpressions:
-                                    description: Further conditions, all of which have to hold.
+                                    description: Label selector requirements. An object must meet all of them.
                                     items:
                                       description: A condition on one label.
                                       properties:
@@ -251,7 +255,7 @@ spec:
                                           description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
+                                          description: Values to compare with, if the operator is `In` or `NotIn`.
                                           items:
                                             type: string
                                           type: array
@@ -273,7 +277,8 @@ spec:
                                 format: int64
                               nodeAffinityPolicy:
                                 type: string
-                                description: '`Honor` or `Ignore` node affinity.'
+                                description: Whether the pod's node affinity is respected (`Honor`) or not (`Ignore`) when
+                                  domains are counted.
                               nodeTaintsPolicy:
                                 type: string
                                 description: '`Honor` or `Ignore` taints.'
@@ -301,36 +306,36 @@ spec:
                           properties:
                             runAsNonRoot:
                               type: boolean
-                              description: 'Can only be `true`: Sluice runs nothing as root.'
+                              description: Must be `true`, because Sluice runs nothing as root.
                             runAsUser:
                               maximum: 2147483647
                               minimum: 1
                               type: integer
-                              description: User that runs the containers, and owns the files on the volumes; 1001 unless set.
-                                OpenShift may require one from the namespace's range.
+                              description: User that runs the containers and owns the files on the volumes. Defaults to 1001.
+                                OpenShift may require a user from the namespace's range.
                               format: int32
                             runAsGroup:
                               maximum: 2147483647
                               minimum: 0
                               type: integer
-                              description: Group of the user that runs the containers; 1001 unless set.
+                              description: Group of the user that runs the containers. Defaults to 1001.
                               format: int32
                             fsGroup:
                               maximum: 2147483647
                               minimum: 0
                               type: integer
-                              description: Group that the volumes belong to; 1001 unless set.
+                              description: Group that owns the volumes. Defaults to 1001.
                               format: int32
                             fsGroupChangePolicy:
                               type: string
-                              description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
-                                unless set.
+                              description: When Kubernetes changes the group of the volumes' files to `fsGroup`. Defaults
+                                to `OnRootMismatch`.
                             supplementalGroups:
                               items:
                                 type: integer
                                 format: int64
                               type: array
-                              description: Further groups of the user that runs the containers.
+                              description: Additional groups of the user that runs the containers.
                             supplementalGroupsPolicy:
                               type: string
                               description: Whether the groups that the image defines for the user apply as well.
@@ -344,11 +349,11 @@ spec:
                               description: SELinux labels.
                             seLinuxChangePolicy:
                               type: string
-                              description: How volumes get their SELinux labels.
+                              description: How SELinux labels are applied to volumes.
                             seccompProfile:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: Seccomp profile; `RuntimeDefault` unless set.
+                              description: Seccomp profile. Defaults to `RuntimeDefault`.
                             sysctls:
                               items:
                                 type: object
@@ -367,23 +372,23 @@ spec:
                           properties:
                             allowPrivilegeEscalation:
                               type: boolean
-                              description: Whether the container may gain privileges; `false` unless set.
+                              description: Whether the container may gain privileges. Defaults to `false`.
                             capabilities:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: Capabilities; all are dropped unless set.
+                              description: Linux capabilities. By default, all are dropped.
                             privileged:
                               type: boolean
-                              description: 'Can only be `false`: Sluice runs nothing privileged.'
+                              description: Must be `false`, because Sluice runs no privileged containers.
                             procMount:
                               type: string
                               description: How `/proc` is mounted.
                             readOnlyRootFilesystem:
                               type: boolean
-                              description: Whether the root file system is read-only; `true` unless set.
+                              description: Whether the root file system is read-only. Defaults to `true`.
                             runAsNonRoot:
                               type: boolean
-                              description: 'Can only be `true`: Sluice runs nothing as root.'
+                              description: Must be `true`, because Sluice runs nothing as root.
                             runAsUser:
                               type: integer
                               description: Not allowed here. Set it in `template.securityContext` instead.
@@ -407,11 +412,11 @@ spec:
                           type: object
                           x-kubernetes-validations:
                           - &id015
-                            message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext,
-                              and leave them out here'
+                            message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext
+                              instead'
                             rule: '!has(self.runAsUser) && !has(self.runAsGroup)'
                           - &id016
-                            message: 'this container never runs as root or privileged: leave out runAsNonRoot and privileged,
+                            message: 'this container never runs as root or privileged: remove runAsNonRoot and privileged,
                               or set runAsNonRoot: true and privileged: false'
                             rule: (!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)
                         env:
@@ -426,7 +431,8 @@ spec:
                                 type: string
                               value:
                                 type: string
-                                description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                                description: Value of the variable. `$(OTHER)` is replaced by the value of a variable defined
+                                  earlier in the list.
                               valueFrom:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -441,13 +447,13 @@ spec:
                           x-kubernetes-list-type: map
                           x-kubernetes-validations:
                           - &id018
-                            message: 'NODE_ID, PATH, PROCESS_ROLES and variables that begin with KAFKA_ or SLUICE_ are Sluice''s:
-                              leave them out of env. Set the heap in jvm.heap, Java options in jvm.options, and Kafka''s configuration
-                              in spec.config'
+                            message: 'NODE_ID, PATH, PROCESS_ROLES and variables that start with KAFKA_ or SLUICE_ are reserved
+                              for Sluice: remove them from env. Set the heap in jvm.heap, Java options in jvm.options, and
+                              Kafka''s configuration in spec.config'
                             rule: self.all(v, !(v.name in ['NODE_ID', 'PATH', 'PROCESS_ROLES']) && !['KAFKA_', 'SLUICE_'].exists(p,
                               v.name.startsWith(p)))
                         volumes:
-                          description: Further volumes.
+                          description: Additional volumes.
                           items:
                             description: A volume of the pod.
                             properties:
@@ -475,7 +481,7 @@ spec:
                               emptyDir:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: An empty folder that is deleted with the pod.
+                                description: An empty directory that is deleted with the pod.
                               persistentVolumeClaim:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -487,28 +493,28 @@ spec:
                               downwardAPI:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: Files with facts about the pod.
+                                description: Files with information about the pod.
                               image:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: Files of an image, such as a Java agent.
+                                description: Files from an image, such as a Java agent.
                               nfs:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: A folder of an NFS server.
+                                description: A directory on an NFS server.
                             required: &id019
                             - name
                             type: object
                             x-kubernetes-validations:
                             - &id020
                               fieldPath: .name
-                              message: 'the volume names config, data, identity, tls, tmp, and names that begin with sluice-,
+                              message: 'the volume names config, data, identity, tls, tmp, and names that start with sluice-,
                                 are reserved for Sluice: choose another name'
                               rule: '!(self.name in [''config'', ''data'', ''identity'', ''tls'', ''tmp'']) && !self.name.startsWith(''sluice-'')'
                             - &id021
                               message: 'a volume needs exactly one source: configMap, csi, downwardAPI, emptyDir, ephemeral,
-                                image, nfs, persistentVolumeClaim, projected, secret. Others, such as hostPath, aren''t possible
-                                here'
+                                image, nfs, persistentVolumeClaim, projected, secret. Other sources, such as hostPath, aren''t
+                                allowed'
                               rule: '[has(self.configMap), has(self.csi), has(self.downwardAPI), has(self.emptyDir), has(self.ephemeral),
                                 has(self.image), has(self.nfs), has(self.persistentVolumeClaim), has(self.projected), has(self.secret)].filter(s,
                                 s).size() == 1'
@@ -534,7 +540,7 @@ spec:
                                 type: string
                               subPath:
                                 type: string
-                                description: Path in the volume, if not all of it is mounted.
+                                description: Path in the volume to mount instead of its root.
                               subPathExpr:
                                 type: string
                                 description: 'Path in the volume, with variables: `$(POD_NAME)`.'
@@ -554,18 +560,19 @@ spec:
                             x-kubernetes-validations:
                             - &id024
                               fieldPath: .name
-                              message: 'the volumes config, data, identity, tls, tmp hold Kafka''s data and keys, so only
-                                Sluice mounts them: mount a volume of template.volumes'
+                              message: 'the volumes config, data, identity, tls, tmp contain Kafka''s data and private keys,
+                                so only Sluice may mount them: mount a volume from template.volumes instead'
                               rule: '!(self.name in [''config'', ''data'', ''identity'', ''tls'', ''tmp'']) && !self.name.startsWith(''sluice-'')'
                             - &id025
                               fieldPath: .mountPath
-                              message: mountPath has to begin with /, and can't have //, /./ or /../ in it
+                              message: mountPath must start with /, and can't contain //, /./ or /../
                               rule: self.mountPath.matches('^(/[^/]+)+/?$') && !self.mountPath.matches('/[.][.]?(/|$)') ||
                                 self.mountPath == '/'
                             - &id026
                               fieldPath: .mountPath
-                              message: 'Kafka needs its files at /dev/termination-log, /etc/kafka, /opt/kafka, /tmp, /var/lib/kafka:
-                                mountPath can''t be one of these, nor above or below one; choose another path, such as /mnt/…'
+                              message: 'Kafka needs its files at /dev/termination-log, /etc/kafka, /opt/kafka, /tmp, /var/lib/kafka,
+                                so mountPath can''t be one of these paths, or a directory above or below them: choose another
+                                path, such as /mnt/…'
                               rule: '[''/dev/termination-log/'', ''/etc/kafka/'', ''/opt/kafka/'', ''/tmp/'', ''/var/lib/kafka/''].all(taken,
                                 !taken.startsWith((self.mountPath.endsWith(''/'') ? self.mountPath : self.mountPath + ''/''))
                                 && !(self.mountPath.endsWith(''/'') ? self.mountPath : self.mountPath + ''/'').startsWith(taken))'
@@ -575,8 +582,8 @@ spec:
                           - mountPath
                           x-kubernetes-list-type: map
                         sidecars:
-                          description: Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, even if these
-                            containers aren't running.
+                          description: Containers that run alongside Kafka. Kafka serves clients, and Sluice restarts nodes,
+                            even if these containers aren't running.
                           items:
                             description: A container beside Kafka, or before it.
                             properties:
@@ -604,7 +611,7 @@ spec:
                                 description: Arguments of the command.
                               workingDir:
                                 type: string
-                                description: Folder in which the command runs.
+                                description: Directory in which the command runs.
                               env:
                                 items:
                                   description: An environment variable.
@@ -616,7 +623,8 @@ spec:
                                       type: string
                                     value:
                                       type: string
-                                      description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                                      description: Value of the variable. `$(OTHER)` is replaced by the value of a variable
+                                        defined earlier in the list.
                                     valueFrom:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
@@ -654,7 +662,7 @@ spec:
                                       description: Name of the port.
                                     protocol:
                                       type: string
-                                      description: '`TCP` unless set, `UDP` or `SCTP`.'
+                                      description: '`TCP` (the default), `UDP` or `SCTP`.'
                                   required: &id003
                                   - containerPort
                                   type: object
@@ -666,8 +674,8 @@ spec:
                                     rule: '!(self.containerPort in [9090, 9091, 9404])'
                                   - &id005
                                     fieldPath: .name
-                                    message: 'Services find Kafka by the port names controller, metrics, replication and client-…:
-                                      choose another name'
+                                    message: 'the port names controller, metrics, replication and client-… are reserved, because
+                                      Kafka''s Services refer to them: choose another name'
                                     rule: '!has(self.name) || !(self.name in [''controller'', ''metrics'', ''replication'']
                                       || self.name.startsWith(''client-''))'
                                 maxItems: 10
@@ -679,11 +687,11 @@ spec:
                                   requests:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: Amounts that are reserved, by resource (such as `cpu`).
+                                    description: Resource requests of the container, such as `cpu` and `memory`.
                                   limits:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: Amounts that may not be exceeded, by resource.
+                                    description: Resource limits of the container, such as `cpu` and `memory`.
                                 type: object
                               volumeMounts:
                                 items:
@@ -701,7 +709,7 @@ spec:
                                       type: string
                                     subPath:
                                       type: string
-                                      description: Path in the volume, if not all of it is mounted.
+                                      description: Path in the volume to mount instead of its root.
                                     subPathExpr:
                                       type: string
                                       description: 'Path in the volume, with variables: `$(POD_NAME)`.'
@@ -721,8 +729,8 @@ spec:
                                   x-kubernetes-validations:
                                   - &id007
                                     fieldPath: .name
-                                    message: 'the volumes config, data, identity, tls, tmp hold Kafka''s data and keys, so
-                                      only Sluice mounts them: mount a volume of template.volumes'
+                                    message: 'the volumes config, data, identity, tls, tmp contain Kafka''s data and private
+                                      keys, so only Sluice may mount them: mount a volume from template.volumes instead'
                                     rule: '!(self.name in [''config'', ''data'', ''identity'', ''tls'', ''tmp'']) && !self.name.startsWith(''sluice-'')'
                                 maxItems: 20
                                 type: array
@@ -741,15 +749,15 @@ spec:
                               readinessProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: How Kubernetes finds out that the container is ready. Kafka serves clients even
+                                description: Probe that determines whether the container is ready. Kafka serves clients even
                                   if this container isn't ready.
                               startupProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: How Kubernetes finds out that the container has started.
+                                description: Probe that determines whether the container has started.
                               restartPolicy:
                                 type: string
-                                description: '`Always` makes an init container a sidecar that starts before Kafka and ends
+                                description: '`Always` makes an init container a sidecar that starts before Kafka and stops
                                   after it.'
                               securityContext:
                                 type: object
@@ -767,7 +775,7 @@ spec:
                             x-kubernetes-validations:
                             - &id010
                               fieldPath: .name
-                              message: 'the container name kafka, and names that begin with sluice-, are reserved for Sluice:
+                              message: 'the container name kafka, and names that start with sluice-, are reserved for Sluice:
                                 choose another name'
                               rule: self.name != 'kafka' && !self.name.startsWith('sluice-')
                           maxItems: 5
@@ -804,7 +812,7 @@ spec:
                                 description: Arguments of the command.
                               workingDir:
                                 type: string
-                                description: Folder in which the command runs.
+                                description: Directory in which the command runs.
                               env:
                                 items:
                                   description: An environment variable.
@@ -816,7 +824,8 @@ spec:
                                       type: string
                                     value:
                                       type: string
-                                      description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                                      description: Value of the variable. `$(OTHER)` is replaced by the value of a variable
+                                        defined earlier in the list.
                                     valueFrom:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
@@ -853,7 +862,7 @@ spec:
                                       description: Name of the port.
                                     protocol:
                                       type: string
-                                      description: '`TCP` unless set, `UDP` or `SCTP`.'
+                                      description: '`TCP` (the default), `UDP` or `SCTP`.'
                                   required: *id003
                                   type: object
                                   x-kubernetes-validations:
@@ -868,11 +877,11 @@ spec:
                                   requests:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: Amounts that are reserved, by resource (such as `cpu`).
+                                    description: Resource requests of the container, such as `cpu` and `memory`.
                                   limits:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: Amounts that may not be exceeded, by resource.
+                                    description: Resource limits of the container, such as `cpu` and `memory`.
                                 type: object
                               volumeMounts:
                                 items:
@@ -890,7 +899,7 @@ spec:
                                       type: string
                                     subPath:
                                       type: string
-                                      description: Path in the volume, if not all of it is mounted.
+                                      description: Path in the volume to mount instead of its root.
                                     subPathExpr:
                                       type: string
                                       description: 'Path in the volume, with variables: `$(POD_NAME)`.'
@@ -923,15 +932,15 @@ spec:
                               readinessProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: How Kubernetes finds out that the container is ready. Kafka serves clients even
+                                description: Probe that determines whether the container is ready. Kafka serves clients even
                                   if this container isn't ready.
                               startupProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: How Kubernetes finds out that the container has started.
+                                description: Probe that determines whether the container has started.
                               restartPolicy:
                                 type: string
-                                description: '`Always` makes an init container a sidecar that starts before Kafka and ends
+                                description: '`Always` makes an init container a sidecar that starts before Kafka and stops
                                   after it.'
                               securityContext:
                                 type: object
@@ -953,22 +962,23 @@ spec:
                           x-kubernetes-list-type: map
                         automountServiceAccountToken:
                           type: boolean
-                          description: 'Whether the pods get a token for the Kubernetes API, which Vault''s agent needs, for
-                            example. Default: false.'
+                          description: 'Whether a token for the Kubernetes API is mounted in the pods. Vault''s agent needs
+                            one, for example. Default: false.'
                       type: object
                       x-kubernetes-validations:
                       - &id030
-                        message: 'volumeMounts names a volume that isn''t in volumes of the same template: add it there'
+                        message: 'volumeMounts refers to a volume that isn''t listed in volumes of the same template: add
+                          the volume there'
                         rule: '!has(self.volumeMounts) || self.volumeMounts.all(m, has(self.volumes) && self.volumes.exists(v,
                           v.name == m.name))'
                       - &id031
-                        message: 'a container of sidecars mounts a volume that isn''t in volumes of the same template: add
-                          it there'
+                        message: 'a container in sidecars mounts a volume that isn''t listed in volumes of the same template:
+                          add the volume there'
                         rule: '!has(self.sidecars) || self.sidecars.all(c, !has(c.volumeMounts) || c.volumeMounts.all(m, has(self.volumes)
                           && self.volumes.exists(v, v.name == m.name)))'
                       - &id032
-                        message: 'a container of initContainers mounts a volume that isn''t in volumes of the same template:
-                          add it there'
+                        message: 'a container in initContainers mounts a volume that isn''t listed in volumes of the same
+                          template: add the volume there'
                         rule: '!has(self.initContainers) || self.initContainers.all(c, !has(c.volumeMounts) || c.volumeMounts.all(m,
                           has(self.volumes) && self.volumes.exists(v, v.name == m.name)))'
                       - &id033
@@ -979,17 +989,17 @@ spec:
                       maximum: 7200
                       minimum: 45
                       type: integer
-                      description: Seconds that a node gets for stopping, before Kubernetes kills it. A broker that is killed
-                        has to recover its logs when it starts again. 45 unless set; brokers with thousands of partitions
+                      description: How long a node may take to stop before Kubernetes kills it, in seconds. A killed broker
+                        has to recover its logs when it starts again. Defaults to 45. Brokers with thousands of partitions
                         may need more.
                       format: int32
                     startupTimeoutSeconds:
                       maximum: 604800
                       minimum: 600
                       type: integer
-                      description: Seconds that a node gets for starting, before Kubernetes kills it and it begins again.
-                        This includes the recovery of a broker's logs after a crash, so large disks may need more. 7200 unless
-                        set. A change restarts the pool's nodes.
+                      description: How long a node may take to start before Kubernetes kills and restarts it, in seconds.
+                        This includes log recovery after a crash, so brokers with large disks may need more. Defaults to 7200.
+                        Changing this field restarts the pool's nodes.
                       format: int32
                   required:
                   - name
@@ -1000,20 +1010,20 @@ spec:
                   x-kubernetes-validations:
                   - message: 'roles of a pool can''t be changed: add another pool'
                     rule: self.roles == oldSelf.roles
-                  - message: 'set either zones or rack: with zones, each node''s rack is its zone'
+                  - message: 'set either zones or rack, not both: with zones, each node uses its zone as its rack'
                     rule: '!(has(self.zones) && has(self.rack))'
                 maxItems: 20
                 minItems: 1
                 type: array
-                description: Nodes that Sluice runs.
+                description: Pools of the Kafka nodes that Sluice runs.
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
               external:
-                description: A Kafka that already exists.
+                description: Connection to an existing Kafka cluster that Sluice doesn't run.
                 properties:
                   bootstrapServers:
-                    description: '`host:port` of some brokers.'
+                    description: Addresses of one or more brokers, as `host:port`.
                     items:
                       maxLength: 300
                       minLength: 1
@@ -1022,10 +1032,11 @@ spec:
                     minItems: 1
                     type: array
                   tls:
-                    description: Encrypt connections. Without this field, they are plain text.
+                    description: Encrypt connections with TLS. Without this field, connections are unencrypted.
                     properties:
                       caSecretRef:
-                        description: 'PEM certificates to trust. Default: those of the system.'
+                        description: 'PEM-encoded CA certificates for verifying the brokers. They replace the system''s CAs.
+                          Default: the system''s CAs.'
                         properties:
                           name:
                             description: Name of the Secret.
@@ -1043,10 +1054,10 @@ spec:
                         type: object
                     type: object
                   authentication:
-                    description: Credentials; none if left out.
+                    description: Sluice's credentials. Without this field, Sluice doesn't authenticate.
                     properties:
                       type:
-                        description: Mechanism.
+                        description: Authentication mechanism.
                         enum:
                         - TLS
                         - SCRAM-SHA-512
@@ -1058,13 +1069,14 @@ spec:
                       secretName:
                         minLength: 1
                         type: string
-                        description: Secret with `username` and `password`, or with `tls.crt` and `tls.key` for TLS. The Secret
-                          of a Strimzi KafkaUser works as it is. For OAUTHBEARER it has a `token`, or `clientId` and `clientSecret`
-                          with `clientCredentials`, and `username` if the token doesn't name Sluice's principal. For AWS_MSK_IAM
-                          it has `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`; without a Secret, Sluice uses the operator's
-                          IAM role, if the chart's `cloudIdentity.namespaces` allows it.
+                        description: Name of the Secret that contains `username` and `password`, or `tls.crt` and `tls.key`
+                          for TLS. You can use the Secret of a Strimzi KafkaUser unchanged. For OAUTHBEARER, it contains `token`,
+                          or `clientId` and `clientSecret` if you use `clientCredentials`. Add `username` if the token doesn't
+                          identify Sluice's principal. For AWS_MSK_IAM, it contains `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                          Without a Secret, Sluice uses the operator's IAM role, if the chart's `cloudIdentity.namespaces`
+                          allows it.
                       clientCredentials:
-                        description: 'For OAUTHBEARER: get tokens from an OAuth server, and renew them.'
+                        description: 'For OAUTHBEARER: the OAuth server from which Sluice fetches and renews tokens.'
                         properties:
                           tokenUrl:
                             description: 'URL of the token endpoint: `token_endpoint` in `<issuer>/.well-known/openid-configuration`.'
@@ -1072,17 +1084,18 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - rule: self.matches('^https://[a-zA-Z0-9._:\\[\\]-]+(/[!-~]*)?$')
-                              message: tokenUrl has to be a URL that begins with https://, since it gets the secret
+                              message: tokenUrl must start with https://, because the client secret is sent to this URL
                           scope:
                             maxLength: 1000
                             type: string
-                            description: Scopes to ask for, separated by spaces.
+                            description: OAuth scopes to request, separated by spaces.
                           audience:
                             maxLength: 500
                             type: string
-                            description: Parameter `audience`, for servers that need it.
+                            description: The `audience` parameter, for OAuth servers that require it.
                           caSecretRef:
-                            description: 'PEM certificates to trust at this URL. Default: those of the system.'
+                            description: 'PEM-encoded CA certificates for verifying `tokenUrl`. They replace the system''s
+                              CAs. Default: the system''s CAs.'
                             properties:
                               name:
                                 description: Name of the Secret.
@@ -1106,68 +1119,71 @@ spec:
                           type: string
                         maxProperties: 20
                         type: object
-                        description: 'For OAUTHBEARER: SASL extensions that brokers get with the token, such as Confluent
-                          Cloud''s `logicalCluster` and `identityPoolId`.'
+                        description: 'For OAUTHBEARER: SASL extensions that are sent to the brokers with the token, such as
+                          Confluent Cloud''s `logicalCluster` and `identityPoolId`.'
                       region:
                         maxLength: 40
                         type: string
-                        description: 'For AWS_MSK_IAM: the cluster''s region. Default: the one in the brokers'' addresses.'
+                        description: 'For AWS_MSK_IAM: the cluster''s region. Default: the region in the brokers'' addresses.'
                         x-kubernetes-validations:
                         - rule: self.matches('^[a-z]+(-[a-z]+)+-[0-9]+$')
-                          message: region has to be the code of an AWS region, such as eu-central-1
+                          message: region must be an AWS region code, such as eu-central-1
                     required:
                     - type
                     type: object
                     x-kubernetes-validations:
-                    - message: set secretName to the Secret with the credentials; only AWS_MSK_IAM works without one
+                    - message: 'secretName is required for every type except AWS_MSK_IAM: set it to the name of the Secret
+                        that contains the credentials'
                       rule: has(self.secretName) || self.type == 'AWS_MSK_IAM'
-                    - message: 'clientCredentials and extensions are for type OAUTHBEARER: set that type, or remove them'
+                    - message: 'clientCredentials and extensions apply only to type OAUTHBEARER: set that type, or remove
+                        these fields'
                       rule: self.type == 'OAUTHBEARER' || !(has(self.clientCredentials) || has(self.extensions))
-                    - message: 'region is for type AWS_MSK_IAM: set that type, or remove it'
+                    - message: 'region applies only to type AWS_MSK_IAM: set that type, or remove region'
                       rule: self.type == 'AWS_MSK_IAM' || !has(self.region)
-                    - message: Kafka only takes extensions whose names are letters, such as logicalCluster, and none named
-                        auth
+                    - message: names in extensions may contain only letters, as in logicalCluster, and Kafka doesn't accept
+                        the name auth
                       rule: '!has(self.extensions) || self.extensions.all(name, name != ''auth'' && name.matches(''^[A-Za-z]+$''))'
                   readOnly:
-                    description: 'Only read from this Kafka. Sluice changes nothing in it: no topic, configuration, ACL, quota,
-                      credential or committed offset. Each object that refers to the cluster reports in its condition `Ready`
-                      what Sluice would change.'
+                    description: Only read from this Kafka cluster. Sluice doesn't change any topic, configuration, ACL, quota,
+                      credential or committed offset. Instead, the `Ready` condition of each object that refers to the cluster
+                      reports what Sluice would change.
                     type: boolean
                 required:
                 - bootstrapServers
                 type: object
                 x-kubernetes-validations:
-                - message: 'authentication by TLS needs external.tls: clients can''t show a certificate without encryption
-                    (tls: {} trusts the system''s authorities)'
+                - message: 'TLS authentication requires an encrypted connection: set external.tls (tls: {} trusts the system''s
+                    CAs)'
                   rule: '!has(self.authentication) || self.authentication.type != ''TLS'' || has(self.tls)'
-                - message: 'PLAIN sends the password unencrypted: set external.tls too (tls: {} trusts the system''s CAs),
-                    or use SCRAM'
+                - message: 'without TLS, PLAIN would send the password unencrypted: set external.tls (tls: {} trusts the system''s
+                    CAs), or use SCRAM'
                   rule: '!has(self.authentication) || self.authentication.type != ''PLAIN'' || has(self.tls)'
-                - message: 'a token would be sent unencrypted: set external.tls too (tls: {} trusts the system''s CAs)'
+                - message: 'without TLS, the token would be sent unencrypted: set external.tls (tls: {} trusts the system''s
+                    CAs)'
                   rule: '!has(self.authentication) || !(self.authentication.type in [''OAUTHBEARER'', ''AWS_MSK_IAM'']) ||
                     has(self.tls)'
               config:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: Broker configuration as in Kafka's documentation; values are strings. Dynamic settings are changed
-                  without a restart, others with a rolling restart. (`log.retention.hours` and `.minutes` are set as `log.retention.ms`,
-                  which is dynamic.)
+                description: Broker configuration as in Kafka's documentation, with strings as values. Sluice applies dynamic
+                  settings without a restart, and other settings with a rolling restart. (`log.retention.hours` and `.minutes`
+                  are set as `log.retention.ms`, which is dynamic.)
                 maxProperties: 500
                 type: object
                 x-kubernetes-validations:
-                - message: 'config has an empty key: give it the name of a Kafka configuration'
+                - message: 'config contains an empty key: each key must be the name of a Kafka setting'
                   rule: '!('''' in self)'
-                - message: 'config has a key with a character that no Kafka configuration has: use only letters, digits and
-                    the characters "." "_" "-"'
+                - message: 'a key in config contains a character that is not valid in the name of a Kafka setting: use only
+                    letters, digits and the characters "." "_" "-"'
                   rule: self.all(k, k == '' || k.matches('^[a-zA-Z0-9._-]+$'))
-                - message: 'config has a key that the operator owns: leave out advertised.listeners, allow.everyone.if.no.acl.found,
+                - message: 'config contains a setting that Sluice manages itself: remove advertised.listeners, allow.everyone.if.no.acl.found,
                     authorizer.class.name, auto.include.jmx.reporter, broker.id, broker.rack, cluster.id, early.start.listeners,
                     kafka.metrics.reporters, listeners, log.dir, log.dirs, metadata.log.dir, metric.reporters, node.id, principal.builder.class,
                     process.roles, security.inter.broker.protocol, security.providers, super.users, unclean.leader.election.enable
                     and all keys that start with controller., inter.broker., listener., prometheus.metrics.reporter., sasl.,
                     ssl., zookeeper., except controller.quorum.election.timeout.ms and controller.quorum.fetch.timeout.ms
-                    (listeners, storage, racks and authentication have fields of their own; to accept the loss of a partition''s
+                    (use the dedicated fields for listeners, storage, racks and authentication; to accept the loss of a partition''s
                     records, use failover.uncleanElection)'
                   rule: self.all(k, k in ['controller.quorum.election.timeout.ms', 'controller.quorum.fetch.timeout.ms'] ||
                     !(k in ['advertised.listeners', 'allow.everyone.if.no.acl.found', 'authorizer.class.name', 'auto.include.jmx.reporter',
@@ -1180,15 +1196,15 @@ spec:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: 'Consent to values in `config` that make Kafka delete records at once and permanently. Repeat
+                description: 'Confirms values in `config` that make Kafka delete records immediately and permanently. Repeat
                   the key and its new value here: `log.retention.ms` (or `.minutes`, `.hours`), `log.retention.bytes` or `log.cleanup.policy`.
-                  Consent is needed if a topic that was ever written to has no such setting of its own. It applies to exactly
-                  these values, and to no later ones.'
+                  The confirmation is required if any topic that was ever written to inherits the setting. It applies only
+                  to these exact values, not to later changes.'
                 maxProperties: 5
                 type: object
                 x-kubernetes-validations:
-                - message: 'allowShorterRetention accepts only the keys log.retention.ms, log.retention.minutes, log.retention.hours,
-                    log.retention.bytes and log.cleanup.policy: other configuration needs no consent'
+                - message: allowShorterRetention accepts only the keys log.retention.ms, log.retention.minutes, log.retention.hours,
+                    log.retention.bytes and log.cleanup.policy. Other settings need no confirmation
                   rule: self.all(k, k in ['log.cleanup.policy', 'log.retention.bytes', 'log.retention.hours', 'log.retention.minutes',
                     'log.retention.ms'])
               listeners:
@@ -1197,7 +1213,7 @@ spec:
                   port: 9093
                   type: ClusterIP
                   authentication: TLS
-                description: Where clients connect.
+                description: Listeners to which clients connect.
                 items:
                   description: An address at which clients reach the brokers; always encrypted.
                   properties:
@@ -1207,15 +1223,15 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^[a-z][a-z0-9]{0,10}$')
-                        message: the name of a listener may have lower-case letters and digits only, and has to start with
-                          a letter
+                        message: the name of a listener must start with a letter, and contain only lower-case letters and
+                          digits
                     port:
                       description: Port in the pods. 9090 and 9091 are reserved for Sluice, and 9404 for the nodes' metrics.
                       maximum: 65535
                       minimum: 9092
                       type: integer
                       x-kubernetes-validations:
-                      - message: 'port 9404 is where Kafka nodes serve their metrics: choose another one'
+                      - message: 'port 9404 is reserved for the metrics of Kafka nodes: choose another port'
                         rule: self != 9404
                       format: int32
                     type:
@@ -1230,8 +1246,8 @@ spec:
                       default: ClusterIP
                     authentication:
                       default: TLS
-                      description: 'How clients authenticate: by certificate (mTLS), by password (SCRAM over TLS), or by a
-                        token of Kubernetes (`ServiceAccount`) or of another issuer (`OIDC`). Tokens need `spec.keys`.'
+                      description: 'How clients authenticate: with a certificate (mTLS), a password (SCRAM over TLS), or a
+                        token from Kubernetes (`ServiceAccount`) or another issuer (`OIDC`). Tokens require `spec.keys`.'
                       enum:
                       - TLS
                       - SCRAM-SHA-512
@@ -1242,22 +1258,24 @@ spec:
                       description: 'With OIDC: the issuer of the tokens.'
                       properties:
                         issuer:
-                          description: URL of the issuer, exactly as in the tokens' claim `iss`.
+                          description: URL of the issuer, exactly as in the tokens' `iss` claim.
                           maxLength: 500
                           type: string
                           x-kubernetes-validations:
                           - rule: self.matches('^https://[a-zA-Z0-9._:\\[\\]-]+(/[!-~]*)?$')
-                            message: issuer has to be a URL that begins with https://, exactly as in the claim iss
+                            message: issuer has to be a URL that begins with https://, exactly as it appears in the tokens'
+                              iss claim
                         audience:
-                          description: Value that a token's claim `aud` has to contain. Choose one that no other service accepts.
+                          description: Value that a token's `aud` claim has to contain. Choose a value that no other service
+                            accepts.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - rule: self.matches('^[!-+\\--~]+$')
-                            message: audience has to be one value of the claim aud, without spaces or commas
+                            message: audience has to be a single value of the aud claim, without spaces or commas
                         subjectClaim:
-                          description: Claim that a User's `spec.subject` is compared with. Clients must be unable to choose
-                            its value.
+                          description: Claim that a User's `spec.subject` is compared with. Use a claim that clients can't
+                            set themselves.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
@@ -1271,7 +1289,8 @@ spec:
                           - rule: self.matches('^https://[a-zA-Z0-9._:\\[\\]-]+(/[!-~]*)?$')
                             message: jwksUri has to be a URL that begins with https://
                         caSecretRef:
-                          description: 'PEM certificates to trust at these URLs. Default: those of the system.'
+                          description: 'CA certificates in PEM that are trusted for `issuer` and `jwksUri`, instead of the
+                            system''s CAs. Default: the system''s CAs.'
                           properties:
                             name:
                               description: Name of the Secret.
@@ -1286,20 +1305,20 @@ spec:
                           required: *id011
                           type: object
                         namespaces:
-                          description: Subjects that Users of other namespaces may name. Users in the cluster's own namespace
-                            may name any.
+                          description: Subjects that Users in other namespaces may use. Users in the cluster's own namespace
+                            may use any subject.
                           items:
                             description: The subjects that Users of one namespace may name.
                             properties:
                               namespace:
-                                description: The namespace. `allowedNamespaces` must allow it, too.
+                                description: The namespace, which must also be in `allowedNamespaces`.
                                 maxLength: 63
                                 type: string
                                 x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
                                   message: namespace has to be the name of one namespace, without a wildcard
                               subjects:
-                                description: Subjects that Users of this namespace may set in `spec.subject`. `*` stands for
+                                description: Subjects that Users of this namespace may set in `spec.subject`. `*` matches
                                   any characters, as in `shop-*` or `*@shop.example.com`.
                                 items:
                                   maxLength: 255
@@ -1324,8 +1343,8 @@ spec:
                     advertisedHost:
                       minLength: 1
                       type: string
-                      description: 'Host that clients are sent to; `{nodeId}` stands for the broker''s id. Default: the LoadBalancer''s
-                        own address.'
+                      description: Host that brokers advertise to clients. `{nodeId}` is replaced by the broker's id. Defaults
+                        to the load balancer's address.
                     nodePorts:
                       additionalProperties:
                         maximum: 65535
@@ -1342,8 +1361,8 @@ spec:
                     annotations:
                       additionalProperties:
                         type: string
-                      description: Annotations of the listener's Services (for load balancers). `{nodeId}` in a value stands
-                        for the broker's id; the bootstrap Service doesn't get such an annotation.
+                      description: Annotations of the listener's Services (for load balancers). `{nodeId}` in a value is replaced
+                        by the broker's id. Annotations with `{nodeId}` aren't added to the bootstrap Service.
                       type: object
                     loadBalancerClass:
                       maxLength: 253
@@ -1352,15 +1371,15 @@ spec:
                       description: 'With LoadBalancer: which implementation creates the load balancers, if the cluster has
                         several.'
                     externalTrafficPolicy:
-                      description: 'With LoadBalancer: `Local` sends traffic only to the machine that a broker runs on, and
-                        keeps clients'' addresses. Kubernetes'' default is `Cluster`.'
+                      description: 'With LoadBalancer: `Local` sends traffic only to the Kubernetes node that runs the broker,
+                        and preserves clients'' IP addresses. The Kubernetes default is `Cluster`.'
                       enum:
                       - Cluster
                       - Local
                       type: string
                     loadBalancerSourceRanges:
-                      description: 'With LoadBalancer: networks that may connect, where the load balancer supports it; any
-                        if empty.'
+                      description: 'With LoadBalancer: networks that may connect, if the load balancer supports this. If the
+                        list is empty, any network may connect.'
                       items:
                         maxLength: 50
                         type: string
@@ -1403,15 +1422,15 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         bootstrapHost:
-                          description: Host name that clients connect to first. It has to resolve to the Gateway.
+                          description: Host name that clients connect to first. It must resolve to the Gateway.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - rule: self.matches('^([a-z0-9]([a-z0-9-]*[a-z0-9])?\\.)*[a-z]([a-z0-9-]*[a-z0-9])?$')
                             message: bootstrapHost has to be a host name in lower case, such as kafka.example.com
                         brokerHost:
-                          description: Host name of each broker; `{nodeId}` stands for its id. All of these names have to
-                            resolve to the Gateway.
+                          description: Host name of each broker. `{nodeId}` is replaced by the broker's id. All of these names
+                            must resolve to the Gateway.
                           maxLength: 240
                           type: string
                           x-kubernetes-validations:
@@ -1431,8 +1450,8 @@ spec:
                       - brokerHost
                       type: object
                     certificate:
-                      description: A certificate of your own PKI, instead of one that Sluice signs. It needs `spec.keys`.
-                        Setting and renewing it restarts nothing.
+                      description: A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`.
+                        Setting or renewing the certificate restarts no nodes.
                       properties:
                         secretName:
                           maxLength: 253
@@ -1443,7 +1462,8 @@ spec:
                           - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                             message: secretName has to be the name of a Secret in the cluster's namespace
                         issuerRef:
-                          description: Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it.
+                          description: The cert-manager issuer to use. Sluice creates the Certificate, and cert-manager renews
+                            it.
                           properties:
                             name:
                               description: Name of the issuer.
@@ -1467,16 +1487,16 @@ spec:
                         duration:
                           maxLength: 32
                           type: string
-                          description: 'With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for
-                            a CA.'
+                          description: 'With `issuerRef`: the certificate lifetime to request. Default: `90d` for a listener,
+                            `365d` for a CA.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months'
                         caSecretRef:
-                          description: Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
-                            CA. Public root CAs needn't be added.
+                          description: Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a
+                            root CA. You don't have to add public root CAs.
                           properties:
                             name:
                               description: Name of the Secret.
@@ -1498,7 +1518,7 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - rule: self.matches('^((\\*\\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?|[0-9a-fA-F:]+)$')
-                              message: a name has to be a host name in lower case or an IP address, without a port
+                              message: each name has to be a lowercase host name or an IP address, without a port
                           maxItems: 50
                           type: array
                           x-kubernetes-list-type: set
@@ -1506,20 +1526,20 @@ spec:
                           maxLength: 32
                           type: string
                           description: 'Time that clients get to load a `ca.crt` with a new root, before brokers present a
-                            certificate of that root. `0s` if clients trust the root already. Default: `keys.caOverlap`.'
+                            certificate from that root. Set it to `0s` if clients already trust the root. Default: `keys.caOverlap`.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months'
                       type: object
                       x-kubernetes-validations:
                       - message: set either secretName (you provide the certificate) or issuerRef (cert-manager issues it)
                         rule: has(self.secretName) != has(self.issuerRef)
-                      - message: 'duration needs issuerRef, because Sluice doesn''t renew the certificate in your Secret:
-                          leave duration out'
+                      - message: 'duration requires issuerRef, because Sluice doesn''t renew a certificate in your own Secret:
+                          remove duration'
                         rule: '!has(self.duration) || has(self.issuerRef)'
-                      - message: 'duration has to be at least 1h: cert-manager issues no shorter certificates'
+                      - message: duration has to be at least 1h, which is the shortest lifetime that cert-manager supports
                         rule: '!has(self.duration) || !self.duration.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                           || (self.duration.contains(''y'') ? int(self.duration.substring(0, self.duration.indexOf(''y'')))
                           * 31536000000 : 0) + (self.duration.contains(''w'') ? int(self.duration.substring(self.duration.indexOf(''y'')
@@ -1536,21 +1556,19 @@ spec:
                   - message: 'a NodePort listener needs advertisedHost: the name or address at which clients reach the Kubernetes
                       nodes'
                     rule: self.type != 'NodePort' || has(self.advertisedHost)
-                  - message: 'clients reach the brokers of a ClusterIP listener by the names of its Services: leave advertisedHost
-                      out'
+                  - message: 'clients reach a ClusterIP listener through the names of its Services: remove advertisedHost'
                     rule: self.type != 'ClusterIP' || !has(self.advertisedHost)
-                  - message: 'authentication: OIDC and the field oidc need each other: set both, or leave both out'
+                  - message: 'authentication: OIDC and the oidc field must be used together: set both, or remove both'
                     rule: (self.authentication == 'OIDC') == has(self.oidc)
-                  - message: 'nodePorts need type NodePort: leave them out'
+                  - message: 'nodePorts requires type NodePort: change the type, or remove nodePorts'
                     rule: '!has(self.nodePorts) || self.type == ''NodePort'''
-                  - message: 'loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy need type LoadBalancer:
-                      leave them out'
+                  - message: 'loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy require type LoadBalancer:
+                      change the type, or remove these fields'
                     rule: '!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges) || has(self.externalTrafficPolicy))
                       || self.type == ''LoadBalancer'''
-                  - message: 'type TLSRoute and the field tlsRoute need each other: set both, or leave both out'
+                  - message: 'type TLSRoute and the tlsRoute field must be used together: set both, or remove both'
                     rule: (self.type == 'TLSRoute') == has(self.tlsRoute)
-                  - message: 'clients reach the brokers of a TLSRoute listener at tlsRoute.brokerHost: leave advertisedHost
-                      out'
+                  - message: 'clients reach the brokers of a TLSRoute listener at tlsRoute.brokerHost: remove advertisedHost'
                     rule: self.type != 'TLSRoute' || !has(self.advertisedHost)
                   - message: 'loadBalancerClass can''t be changed: Kubernetes only reads it when it creates a load balancer.
                       Add another listener with the new class'
@@ -1568,12 +1586,12 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Further labels.
+                    description: Additional labels.
                     type: object
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Further annotations.
+                    description: Additional annotations.
                     type: object
                   nodeSelector:
                     additionalProperties:
@@ -1590,7 +1608,7 @@ spec:
                           description: Key of the taint. If empty, all keys match.
                         operator:
                           type: string
-                          description: How key and value are compared; `Equal` unless set.
+                          description: How the key and the value are compared. Defaults to `Equal`.
                         value:
                           type: string
                           description: Value of the taint.
@@ -1599,14 +1617,15 @@ spec:
                           description: Effect of the taint. If empty, all effects match.
                         tolerationSeconds:
                           type: integer
-                          description: Seconds for which `NoExecute` is tolerated; forever unless set.
+                          description: How many seconds the pod tolerates a `NoExecute` taint. By default, there is no limit.
                           format: int64
                       type: object
                     type: array
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
+                      nodes.
                   topologySpreadConstraints:
                     description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
                       different zones.
@@ -1614,25 +1633,25 @@ spec:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
                         maxSkew:
-                          description: How unevenly pods may be spread.
+                          description: Largest permitted difference between the numbers of pods in two domains.
                           type: integer
                           format: int64
                         topologyKey:
-                          description: Label of Kubernetes nodes over whose values pods are spread.
+                          description: Label of Kubernetes nodes. Each of its values is a domain over which pods are spread.
                           type: string
                         whenUnsatisfiable:
                           description: '`DoNotSchedule` or `ScheduleAnyway`.'
                           type: string
                         labelSelector:
-                          description: Pods that are counted.
+                          description: Selects the pods that are counted in each domain.
                           properties:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels with these values.
+                              description: Labels that an object must have, with exactly these values.
                               type: object
                             matchExpressions:
-                              description: Further conditions, all of which have to hold.
+                              description: Label selector requirements. An object must meet all of them.
                               items:
                                 description: A condition on one label.
                                 properties:
@@ -1643,7 +1662,7 @@ spec:
                                     description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values to compare with, if the operator is `In` or `NotIn`.
                                     items:
                                       type: string
                                     type: array
@@ -1663,7 +1682,8 @@ spec:
                           format: int64
                         nodeAffinityPolicy:
                           type: string
-                          description: '`Honor` or `Ignore` node affinity.'
+                          description: Whether the pod's node affinity is respected (`Honor`) or not (`Ignore`) when domains
+                            are counted.
                         nodeTaintsPolicy:
                           type: string
                           description: '`Honor` or `Ignore` taints.'
@@ -1688,36 +1708,35 @@ spec:
                     properties:
                       runAsNonRoot:
                         type: boolean
-                        description: 'Can only be `true`: Sluice runs nothing as root.'
+                        description: Must be `true`, because Sluice runs nothing as root.
                       runAsUser:
                         maximum: 2147483647
                         minimum: 1
                         type: integer
-                        description: User that runs the containers, and owns the files on the volumes; 1001 unless set. OpenShift
-                          may require one from the namespace's range.
+                        description: User that runs the containers and owns the files on the volumes. Defaults to 1001. OpenShift
+                          may require a user from the namespace's range.
                         format: int32
                       runAsGroup:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
-                        description: Group of the user that runs the containers; 1001 unless set.
+                        description: Group of the user that runs the containers. Defaults to 1001.
                         format: int32
                       fsGroup:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
-                        description: Group that the volumes belong to; 1001 unless set.
+                        description: Group that owns the volumes. Defaults to 1001.
                         format: int32
                       fsGroupChangePolicy:
                         type: string
-                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
-                          unless set.
+                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`. Defaults to `OnRootMismatch`.
                       supplementalGroups:
                         items:
                           type: integer
                           format: int64
                         type: array
-                        description: Further groups of the user that runs the containers.
+                        description: Additional groups of the user that runs the containers.
                       supplementalGroupsPolicy:
                         type: string
                         description: Whether the groups that the image defines for the user apply as well.
@@ -1731,11 +1750,11 @@ spec:
                         description: SELinux labels.
                       seLinuxChangePolicy:
                         type: string
-                        description: How volumes get their SELinux labels.
+                        description: How SELinux labels are applied to volumes.
                       seccompProfile:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Seccomp profile; `RuntimeDefault` unless set.
+                        description: Seccomp profile. Defaults to `RuntimeDefault`.
                       sysctls:
                         items:
                           type: object
@@ -1751,23 +1770,23 @@ spec:
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
-                        description: Whether the container may gain privileges; `false` unless set.
+                        description: Whether the container may gain privileges. Defaults to `false`.
                       capabilities:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: Capabilities; all are dropped unless set.
+                        description: Linux capabilities. By default, all are dropped.
                       privileged:
                         type: boolean
-                        description: 'Can only be `false`: Sluice runs nothing privileged.'
+                        description: Must be `false`, because Sluice runs no privileged containers.
                       procMount:
                         type: string
                         description: How `/proc` is mounted.
                       readOnlyRootFilesystem:
                         type: boolean
-                        description: Whether the root file system is read-only; `true` unless set.
+                        description: Whether the root file system is read-only. Defaults to `true`.
                       runAsNonRoot:
                         type: boolean
-                        description: 'Can only be `true`: Sluice runs nothing as root.'
+                        description: Must be `true`, because Sluice runs nothing as root.
                       runAsUser:
                         type: integer
                         description: Not allowed here. Set it in `template.securityContext` instead.
@@ -1804,7 +1823,8 @@ spec:
                           type: string
                         value:
                           type: string
-                          description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                          description: Value of the variable. `$(OTHER)` is replaced by the value of a variable defined earlier
+                            in the list.
                         valueFrom:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1818,7 +1838,7 @@ spec:
                     x-kubernetes-validations:
                     - *id018
                   volumes:
-                    description: Further volumes.
+                    description: Additional volumes.
                     items:
                       description: A volume of the pod.
                       properties:
@@ -1846,7 +1866,7 @@ spec:
                         emptyDir:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: An empty folder that is deleted with the pod.
+                          description: An empty directory that is deleted with the pod.
                         persistentVolumeClaim:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1858,15 +1878,15 @@ spec:
                         downwardAPI:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Files with facts about the pod.
+                          description: Files with information about the pod.
                         image:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Files of an image, such as a Java agent.
+                          description: Files from an image, such as a Java agent.
                         nfs:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: A folder of an NFS server.
+                          description: A directory on an NFS server.
                       required: *id019
                       type: object
                       x-kubernetes-validations:
@@ -1893,7 +1913,7 @@ spec:
                           type: string
                         subPath:
                           type: string
-                          description: Path in the volume, if not all of it is mounted.
+                          description: Path in the volume to mount instead of its root.
                         subPathExpr:
                           type: string
                           description: 'Path in the volume, with variables: `$(POD_NAME)`.'
@@ -1917,8 +1937,8 @@ spec:
                     x-kubernetes-list-map-keys: *id027
                     x-kubernetes-list-type: map
                   sidecars:
-                    description: Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, even if these containers
-                      aren't running.
+                    description: Containers that run alongside Kafka. Kafka serves clients, and Sluice restarts nodes, even
+                      if these containers aren't running.
                     items:
                       description: A container beside Kafka, or before it.
                       properties:
@@ -1946,7 +1966,7 @@ spec:
                           description: Arguments of the command.
                         workingDir:
                           type: string
-                          description: Folder in which the command runs.
+                          description: Directory in which the command runs.
                         env:
                           items:
                             description: An environment variable.
@@ -1958,7 +1978,8 @@ spec:
                                 type: string
                               value:
                                 type: string
-                                description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                                description: Value of the variable. `$(OTHER)` is replaced by the value of a variable defined
+                                  earlier in the list.
                               valueFrom:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -1994,7 +2015,7 @@ spec:
                                 description: Name of the port.
                               protocol:
                                 type: string
-                                description: '`TCP` unless set, `UDP` or `SCTP`.'
+                                description: '`TCP` (the default), `UDP` or `SCTP`.'
                             required: *id003
                             type: object
                             x-kubernetes-validations:
@@ -2009,11 +2030,11 @@ spec:
                             requests:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: Amounts that are reserved, by resource (such as `cpu`).
+                              description: Resource requests of the container, such as `cpu` and `memory`.
                             limits:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: Amounts that may not be exceeded, by resource.
+                              description: Resource limits of the container, such as `cpu` and `memory`.
                           type: object
                         volumeMounts:
                           items:
@@ -2031,7 +2052,7 @@ spec:
                                 type: string
                               subPath:
                                 type: string
-                                description: Path in the volume, if not all of it is mounted.
+                                description: Path in the volume to mount instead of its root.
                               subPathExpr:
                                 type: string
                                 description: 'Path in the volume, with variables: `$(POD_NAME)`.'
@@ -2064,15 +2085,15 @@ spec:
                         readinessProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: How Kubernetes finds out that the container is ready. Kafka serves clients even if
+                          description: Probe that determines whether the container is ready. Kafka serves clients even if
                             this container isn't ready.
                         startupProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: How Kubernetes finds out that the container has started.
+                          description: Probe that determines whether the container has started.
                         restartPolicy:
                           type: string
-                          description: '`Always` makes an init container a sidecar that starts before Kafka and ends after
+                          description: '`Always` makes an init container a sidecar that starts before Kafka and stops after
                             it.'
                         securityContext:
                           type: object
@@ -2119,7 +2140,7 @@ spec:
                           description: Arguments of the command.
                         workingDir:
                           type: string
-                          description: Folder in which the command runs.
+                          description: Directory in which the command runs.
                         env:
                           items:
                             description: An environment variable.
@@ -2131,7 +2152,8 @@ spec:
                                 type: string
                               value:
                                 type: string
-                                description: Value; `$(OTHER)` is replaced by the value of a variable further up.
+                                description: Value of the variable. `$(OTHER)` is replaced by the value of a variable defined
+                                  earlier in the list.
                               valueFrom:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -2167,7 +2189,7 @@ spec:
                                 description: Name of the port.
                               protocol:
                                 type: string
-                                description: '`TCP` unless set, `UDP` or `SCTP`.'
+                                description: '`TCP` (the default), `UDP` or `SCTP`.'
                             required: *id003
                             type: object
                             x-kubernetes-validations:
@@ -2182,11 +2204,11 @@ spec:
                             requests:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: Amounts that are reserved, by resource (such as `cpu`).
+                              description: Resource requests of the container, such as `cpu` and `memory`.
                             limits:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: Amounts that may not be exceeded, by resource.
+                              description: Resource limits of the container, such as `cpu` and `memory`.
                           type: object
                         volumeMounts:
                           items:
@@ -2204,7 +2226,7 @@ spec:
                                 type: string
                               subPath:
                                 type: string
-                                description: Path in the volume, if not all of it is mounted.
+                                description: Path in the volume to mount instead of its root.
                               subPathExpr:
                                 type: string
                                 description: 'Path in the volume, with variables: `$(POD_NAME)`.'
@@ -2237,15 +2259,15 @@ spec:
                         readinessProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: How Kubernetes finds out that the container is ready. Kafka serves clients even if
+                          description: Probe that determines whether the container is ready. Kafka serves clients even if
                             this container isn't ready.
                         startupProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: How Kubernetes finds out that the container has started.
+                          description: Probe that determines whether the container has started.
                         restartPolicy:
                           type: string
-                          description: '`Always` makes an init container a sidecar that starts before Kafka and ends after
+                          description: '`Always` makes an init container a sidecar that starts before Kafka and stops after
                             it.'
                         securityContext:
                           type: object
@@ -2265,8 +2287,8 @@ spec:
                     x-kubernetes-list-type: map
                   automountServiceAccountToken:
                     type: boolean
-                    description: 'Whether the pods get a token for the Kubernetes API, which Vault''s agent needs, for example.
-                      Default: false.'
+                    description: 'Whether a token for the Kubernetes API is mounted in the pods. Vault''s agent needs one,
+                      for example. Default: false.'
                 type: object
                 x-kubernetes-validations:
                 - *id030
@@ -2282,7 +2304,8 @@ spec:
                       and let clients reach the listeners.
                     type: boolean
                   clientPeers:
-                    description: NetworkPolicyPeers that may reach the listeners; any if empty.
+                    description: NetworkPolicyPeers that may connect to the listeners. If the list is empty, any peer may
+                      connect.
                     items:
                       description: Pods or addresses that may connect.
                       properties:
@@ -2292,10 +2315,10 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels with these values.
+                              description: Labels that an object must have, with exactly these values.
                               type: object
                             matchExpressions:
-                              description: Further conditions, all of which have to hold.
+                              description: Label selector requirements. An object must meet all of them.
                               items:
                                 description: A condition on one label.
                                 properties:
@@ -2306,7 +2329,7 @@ spec:
                                     description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values to compare with, if the operator is `In` or `NotIn`.
                                     items:
                                       type: string
                                     type: array
@@ -2321,10 +2344,10 @@ spec:
                             matchLabels:
                               additionalProperties:
                                 type: string
-                              description: Labels with these values.
+                              description: Labels that an object must have, with exactly these values.
                               type: object
                             matchExpressions:
-                              description: Further conditions, all of which have to hold.
+                              description: Label selector requirements. An object must meet all of them.
                               items:
                                 description: A condition on one label.
                                 properties:
@@ -2335,7 +2358,7 @@ spec:
                                     description: '`In`, `NotIn`, `Exists` or `DoesNotExist`.'
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values to compare with, if the operator is `In` or `NotIn`.
                                     items:
                                       type: string
                                     type: array
@@ -2344,10 +2367,10 @@ spec:
                               type: array
                           type: object
                         ipBlock:
-                          description: Addresses, instead of `podSelector` and `namespaceSelector`.
+                          description: IP addresses that may connect. Use this field instead of `podSelector` and `namespaceSelector`.
                           properties:
                             cidr:
-                              description: Range, such as `10.0.0.0/8`.
+                              description: Range of IP addresses, such as `10.0.0.0/8`.
                               type: string
                             except:
                               description: Ranges in `cidr` that are excluded.
@@ -2363,7 +2386,7 @@ spec:
                 default:
                   enabled: true
               probe:
-                description: The built-in probe, which keeps writing and reading records through each broker.
+                description: The built-in probe, which continuously writes and reads test records through each broker.
                 properties:
                   enabled:
                     default: true
@@ -2371,7 +2394,7 @@ spec:
                     type: boolean
                   intervalSeconds:
                     default: 5
-                    description: Seconds between two rounds of the probe's writes and reads.
+                    description: Interval between the probe's writes and reads, in seconds.
                     maximum: 3600
                     minimum: 1
                     type: integer
@@ -2381,24 +2404,25 @@ spec:
                   enabled: true
                   intervalSeconds: 5
               upgrade:
-                description: How nodes are upgraded to another version, image or configuration. One node is upgraded first,
-                  as a canary, and watched. If it performs worse than the other nodes, Sluice rolls the upgrade back. If this
-                  isn't set, the defaults apply.
+                description: How nodes are upgraded to another version, image or configuration. Sluice first upgrades one
+                  node, the canary, and observes it. If the canary performs worse than the other nodes, Sluice rolls the upgrade
+                  back. If this field isn't set, the defaults apply.
                 properties:
                   canary:
                     description: The first nodes, and the steps after them.
                     properties:
                       soakSeconds:
                         default: 60
-                        description: 'Seconds for which upgraded nodes are watched after they are ready. This applies to the
-                          first node, and also to the first broker if the first node is no broker. 0: no pause and no analysis.'
+                        description: 'Seconds for which upgraded nodes are observed after they are ready. This applies to
+                          the first node, and also to the first broker if the first node isn''t a broker. 0: no pause and
+                          no analysis.'
                         maximum: 604800
                         minimum: 0
                         type: integer
                         format: int32
                       steps:
-                        description: Steps in which the other brokers are upgraded. Brokers beyond these steps follow one
-                          after the other, without a pause.
+                        description: Steps in which the other brokers are upgraded. Brokers that these steps don't cover are
+                          upgraded one at a time, without a pause.
                         items:
                           description: Some of the brokers, upgraded before the next ones are.
                           properties:
@@ -2415,7 +2439,7 @@ spec:
                               description: Percentage of all brokers, rounded up; at least one broker is upgraded.
                               format: int32
                             soakSeconds:
-                              description: 'Seconds for which upgraded nodes are watched after they are ready. 0: no pause
+                              description: 'Seconds for which upgraded nodes are observed after they are ready. 0: no pause
                                 and no analysis.'
                               maximum: 604800
                               minimum: 0
@@ -2423,7 +2447,7 @@ spec:
                               format: int32
                           type: object
                           x-kubernetes-validations:
-                          - message: 'set either count or percent: how many brokers this step upgrades'
+                          - message: set either count or percent, to specify how many brokers this step upgrades
                             rule: has(self.count) != has(self.percent)
                         maxItems: 20
                         type: array
@@ -2432,7 +2456,7 @@ spec:
                       soakSeconds: 60
                   soakSeconds:
                     default: 60
-                    description: 'Seconds for which upgraded nodes are watched after they are ready. This is the last soak,
+                    description: 'Seconds for which upgraded nodes are observed after they are ready. This is the last soak,
                       after all nodes are upgraded. 0: no pause and no analysis.'
                     maximum: 604800
                     minimum: 0
@@ -2442,9 +2466,9 @@ spec:
                     default: 600
                     description: Seconds within which an upgraded node must be ready, with all of its replicas in sync. The
                       same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the
-                      upgrade is rolled back. The time begins again whenever the node makes progress in recovering its logs
-                      or in catching up. It doesn't run while the node waits for something that the upgrade hasn't caused,
-                      such as a machine.
+                      upgrade is rolled back. The timer restarts whenever the node makes progress in recovering its logs or
+                      catching up. It doesn't run while the node waits for something unrelated to the upgrade, such as a Kubernetes
+                      node.
                     maximum: 604800
                     minimum: 10
                     type: integer
@@ -2455,21 +2479,21 @@ spec:
                       failureLimit:
                         default: 2
                         description: Number of failures that a soak tolerates. Failures are counted separately for the probe
-                          through each upgraded broker, and for each query. A query fails if its answer is outside its limits.
+                          through each upgraded broker, and for each query. A query fails if its result is outside its limits.
                         maximum: 10000
                         minimum: 0
                         type: integer
                         format: int32
                       maxRestarts:
                         default: 0
-                        description: Restarts of the container of an upgraded node that are tolerated.
+                        description: Number of container restarts that are tolerated on an upgraded node.
                         maximum: 1000
                         minimum: 0
                         type: integer
                         format: int32
                       maxLatencyMillis:
                         default: 1000
-                        description: Largest median latency of each of the probe's operations (produce, commit, end to end)
+                        description: Maximum median latency of each of the probe's operations (produce, commit, end to end)
                           through an upgraded broker, in milliseconds. It is measured in the second half of a soak, because
                           brokers that have just started are slower for a while.
                         maximum: 3600000
@@ -2478,8 +2502,8 @@ spec:
                         format: int32
                       maxLatencyPercent:
                         default: 300
-                        description: Largest median latency through an upgraded broker, in percent of the median through brokers
-                          that aren't upgraded, in the same time. Medians below 50 ms are never too large.
+                        description: Maximum median latency through an upgraded broker, as a percentage of the median through
+                          the brokers that aren't upgraded, in the same period. Medians below 50 ms always pass.
                         maximum: 1000000
                         minimum: 100
                         type: integer
@@ -2489,22 +2513,22 @@ spec:
                         properties:
                           enabled:
                             default: true
-                            description: Whether nodes are judged by their own metrics, which the operator reads from port
-                              9404 of their pods. If the operator can't read them, upgrades pause.
+                            description: Whether the analysis uses the nodes' own metrics, which the operator reads from port
+                              9404 of their pods. If the operator can't read the metrics, upgrades pause.
                             type: boolean
                           minIdlePercent:
                             default: 10
-                            description: Lowest percentage of time that the request handlers of an upgraded node must be idle,
-                              as in Kafka's `RequestHandlerAvgIdlePercent`. A node passes if it does about as well as the
-                              nodes without the upgrade.
+                            description: Minimum percentage of time that the request handlers of an upgraded node must be
+                              idle, as in Kafka's `RequestHandlerAvgIdlePercent`. A node also passes if it performs about
+                              as well as the nodes without the upgrade.
                             maximum: 100
                             minimum: 0
                             type: integer
                             format: int32
                           maxGcPercent:
                             default: 20
-                            description: Highest percentage of time that an upgraded node may spend in garbage collections.
-                              A node passes if it does about as well as the nodes without the upgrade.
+                            description: Maximum percentage of time that an upgraded node may spend in garbage collection.
+                              A node also passes if it performs about as well as the nodes without the upgrade.
                             maximum: 100
                             minimum: 0
                             type: integer
@@ -2526,7 +2550,7 @@ spec:
                           maxGcPercent: 20
                           maxPercentOfOthers: 300
                       prometheus:
-                        description: Prometheus queries of your own, by which an upgrade is judged as well.
+                        description: Your own Prometheus queries, which an upgrade must also pass.
                         properties:
                           address:
                             description: URL of the server, without `/api/v1/query`.
@@ -2552,7 +2576,8 @@ spec:
                             required: *id011
                             type: object
                           caSecretRef:
-                            description: 'PEM certificates to trust. Default: those of the system.'
+                            description: 'CA certificates in PEM that are trusted for `address`, instead of the system''s
+                              CAs. Default: the system''s CAs.'
                             properties:
                               name:
                                 description: Name of the Secret.
@@ -2568,8 +2593,8 @@ spec:
                             type: object
                           intervalSeconds:
                             default: 10
-                            description: Seconds between two runs of each query in a soak. Three good answers are needed,
-                              so a soak lasts at least two such intervals.
+                            description: Seconds between two runs of each query in a soak. Three acceptable results are required,
+                              so a soak lasts at least two intervals.
                             maximum: 3600
                             minimum: 1
                             type: integer
@@ -2580,30 +2605,30 @@ spec:
                               description: A query to Prometheus, and the values that are accepted.
                               properties:
                                 name:
-                                  description: What is measured, in words of your own.
+                                  description: A name of your choice that describes what the query measures.
                                   maxLength: 63
                                   minLength: 1
                                   type: string
                                 query:
-                                  description: 'PromQL whose answer is one number, or several that all have to be within the
-                                    limits. `{{ "{{" }} pod }}` and `{{ "{{" }} node }}` stand for the pod and the node id of an upgraded
-                                    broker: a query with one of them runs once for each such broker. `{{ "{{" }} others }}` is an
-                                    expression for `=~` that matches the pods of brokers that aren''t upgraded; in the last
-                                    soak there are no such brokers, so a query that uses it doesn''t run. `{{ "{{" }} namespace }}`
-                                    and `{{ "{{" }} cluster }}` stand for the cluster''s namespace and name.'
+                                  description: PromQL query that returns one or more numbers, all of which must be within
+                                    the limits. `{{ "{{" }} pod }}` and `{{ "{{" }} node }}` are replaced by the pod and the node id of an
+                                    upgraded broker, and a query that uses them runs once for each upgraded broker. `{{ "{{" }} others
+                                    }}` is a pattern for `=~` that matches the pods of brokers that aren't upgraded. A query
+                                    that uses it is skipped in the last soak, when all brokers are upgraded. `{{ "{{" }} namespace
+                                    }}` and `{{ "{{" }} cluster }}` are replaced by the cluster's namespace and name.
                                   maxLength: 4096
                                   minLength: 1
                                   type: string
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([^{]|\\{[^{]|\\{\\{ ?(pod|node|others|namespace|cluster) ?\\}\\})+$')
-                                    message: query may have {{ "{{" }} pod }}, {{ "{{" }} node }}, {{ "{{" }} others }}, {{ "{{" }} namespace }}, {{ "{{" }} cluster
-                                      }} in double braces, and no other template
+                                    message: 'query may contain only these placeholders: {{ "{{" }} pod }}, {{ "{{" }} node }}, {{ "{{" }} others
+                                      }}, {{ "{{" }} namespace }}, {{ "{{" }} cluster }}'
                                 min:
                                   type: number
-                                  description: Lowest good value.
+                                  description: Lowest acceptable value.
                                 max:
                                   type: number
-                                  description: Highest good value.
+                                  description: Highest acceptable value.
                               required:
                               - name
                               - query
@@ -2611,7 +2636,7 @@ spec:
                               x-kubernetes-validations:
                               - message: 'set min, max or both: without a limit, every result would pass'
                                 rule: has(self.min) || has(self.max)
-                              - message: 'min is above max: no result could pass'
+                              - message: min is above max, so no result could pass
                                 rule: '!has(self.min) || !has(self.max) || self.min <= self.max'
                             maxItems: 20
                             minItems: 1
@@ -2635,9 +2660,9 @@ spec:
                         maxPercentOfOthers: 300
                         minIdlePercent: 10
                   finalize:
-                    description: 'When feature levels are raised after an upgrade to another version. `Manual`: when you ask
-                      for it, with `kubectl sluice upgrade finalize` or a new value of the annotation `sluice.dev/upgrade-finalize`.
-                      `AfterSoak`: after the last soak. Once the levels are raised, you can''t go back to the older version.'
+                    description: 'When feature levels are raised after an upgrade to another version. `Manual`: when you request
+                      it, with `kubectl sluice upgrade finalize` or a new value of the annotation `sluice.dev/upgrade-finalize`.
+                      `AfterSoak`: after the last soak. Once the levels are raised, you can''t return to the older version.'
                     enum:
                     - Manual
                     - AfterSoak
@@ -2645,27 +2670,28 @@ spec:
                     default: Manual
                 type: object
               maintenanceWindows:
-                description: Times in which Sluice may restart nodes because a new release of Sluice has changed their pods.
-                  Changes of the spec don't wait for a window.
+                description: Periods in which Sluice may restart nodes because a new release of Sluice has changed their pods.
+                  Changes to the spec don't wait for a maintenance window.
                 items:
                   description: A recurring time in which Sluice may restart nodes.
                   properties:
                     schedule:
-                      description: 'When the window opens, as in cron: minute, hour, day of month, month, day of week; such
-                        as `0 2 * * 6`.'
+                      description: When the window opens, as a cron expression (minute, hour, day of month, month, day of
+                        week), such as `0 2 * * 6`.
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^[ \\t\\n\\f\\r]*([^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]+){4}[^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]*$')
-                        message: 'schedule has to be five fields as in cron: minute, hour, day of month, month, day of week'
+                        message: 'schedule must be a cron expression with five fields: minute, hour, day of month, month,
+                          day of week'
                     durationMinutes:
-                      description: Minutes for which the window is open.
+                      description: How long the window is open, in minutes.
                       maximum: 10080
                       minimum: 1
                       type: integer
                       format: int32
                     timeZone:
-                      description: Time zone of `schedule` by its IANA name, such as `Europe/Berlin`.
+                      description: Time zone of `schedule` as an IANA name, such as `Europe/Berlin`.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -2679,8 +2705,8 @@ spec:
                 description: When Sluice moves replicas between brokers, and how fast. The defaults apply if it isn't set.
                 properties:
                   newBrokers:
-                    description: '`Fill`: new brokers get their share of the existing replicas, with as few moves as possible;
-                      nothing is moved between the other brokers. `Leave`: new brokers get only replicas that are created
+                    description: '`Fill`: new brokers receive their share of the existing replicas, with as few moves as possible,
+                      and nothing moves between the other brokers. `Leave`: new brokers receive only replicas that are created
                       later.'
                     enum:
                     - Fill
@@ -2689,9 +2715,9 @@ spec:
                     default: Fill
                   bytesPerSecond:
                     default: 52428800
-                    description: Highest number of bytes that each broker sends, and receives, in a second for replicas that
-                      are moved or added. It can be changed during a move. It has to exceed what producers write to the partitions
-                      that are moving, or the move never ends.
+                    description: Maximum bytes per second that each broker sends, and receives, for replicas that are moved
+                      or added. You can change it during a move. It must exceed the rate at which producers write to the moving
+                      partitions, or the move never finishes.
                     maximum: 1099511627776
                     minimum: 1024
                     type: integer
@@ -2700,38 +2726,39 @@ spec:
                     maximum: 99
                     minimum: 50
                     type: integer
-                    description: Highest percentage of a broker's disk that may be used after replicas were moved or added
-                      there; 85 unless set. Moves that would exceed it wait, and the condition says how much room is missing.
+                    description: Maximum percentage of a broker's disk that may be used after replicas are moved or added
+                      to it. Defaults to 85. Moves that would exceed the limit wait, and the `Ready` condition reports how
+                      much space is missing.
                     format: int32
                 type: object
               failover:
-                description: What Sluice does, and may do, when brokers don't come back. If this isn't set, the defaults apply.
+                description: How Sluice handles brokers that remain unavailable. If this field isn't set, the defaults apply.
                 properties:
                   replaceAfter:
                     default: 1h
-                    description: 'Time for which a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice creates
-                      its replicas on other brokers, spread over as many racks as are left. The broker gets them back when
-                      it returns. Sluice waits longer for a broker that is recovering its logs and makes progress. `Never`:
-                      Sluice waits for the broker, and moves no replicas.'
+                    description: How long a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice recreates its replicas
+                      on other brokers, spread over the remaining racks. The replicas move back when the broker returns. Sluice
+                      waits longer for a broker that is making progress in recovering its logs. With `Never`, Sluice waits
+                      for the broker and moves no replicas.
                     maxLength: 28
                     type: string
                     x-kubernetes-validations:
                     - rule: self.matches('^([1-9][0-9]{0,5}[smhd]([0-9]{1,6}[smh]){0,3}|[1-9][0-9]{0,2}[yw]([0-9]{1,3}[wdh]){0,3}|Never)$')
-                      message: replaceAfter has to be whole numbers with s, m (minutes), h, d, w or y, such as 30m or 1d12h,
-                        or Never
+                      message: replaceAfter must be a duration such as 30m or 1d12h (whole numbers with s, m for minutes,
+                        h, d, w or y), or Never
                   lostVolume:
-                    description: 'What happens when the volume of a node is on a machine that doesn''t come back (its Node
-                      object is deleted, or has the taint `node.kubernetes.io/out-of-service`). `Retain`: the node waits for
-                      the machine. `Replace`: the node gets an empty volume on another machine as soon as enough other nodes
-                      have all of its data; records that only the lost volume had are lost.'
+                    description: 'What happens when a Kafka node''s volume is on a Kubernetes node that is lost (the Node
+                      object is deleted, or has the taint `node.kubernetes.io/out-of-service`). `Retain`: the Kafka node waits
+                      for that Kubernetes node. `Replace`: the Kafka node starts elsewhere with an empty volume, as soon as
+                      enough other nodes store all of its data. Records that existed only on the lost volume are lost.'
                     enum:
                     - Retain
                     - Replace
                     type: string
                     default: Retain
                   uncleanElection:
-                    description: Consents to unclean leader elections. Each entry allows one partition to get, once, a leader
-                      that lacks acknowledged records. Without an entry, Sluice never starts such an election.
+                    description: Confirmations of unclean leader elections. Each entry allows one election, for one partition,
+                      of a leader that is missing acknowledged records. Without an entry, Sluice never starts an unclean election.
                     items:
                       description: 'Consent to one election of a leader that lacks records which were acknowledged.  Begin
                         with topic, partition and reason: the condition then says what to set in the other fields.'
@@ -2747,7 +2774,7 @@ spec:
                           type: integer
                           format: int64
                         reason:
-                          description: Why the loss of its records is accepted; the audit log keeps this text.
+                          description: Why you accept the loss of records. This text is recorded in the audit log.
                           maxLength: 500
                           minLength: 1
                           type: string
@@ -2755,16 +2782,17 @@ spec:
                           maxLength: 30
                           minLength: 1
                           type: string
-                          description: Kafka's id of the topic. The consent doesn't apply to a later topic of the same name.
+                          description: Kafka's id of the topic. The confirmation doesn't apply to a later topic of the same
+                            name.
                         leaderEpoch:
                           minimum: 0
                           type: integer
-                          description: Leader epoch in which the partition lost its leader. The consent applies to that epoch
-                            only.
+                          description: Leader epoch in which the partition lost its leader. The confirmation applies only
+                            to that epoch.
                           format: int64
                         abandon:
-                          description: Brokers that have all records of the partition and might still come back, but that
-                            Sluice shouldn't wait for. Records that only these brokers have are lost.
+                          description: Brokers that store all records of the partition and might still return, but that Sluice
+                            shouldn't wait for. Records that exist only on these brokers are lost.
                           items:
                             minimum: 0
                             type: integer
@@ -2784,31 +2812,31 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               deletionPolicy:
-                description: 'What happens to volumes, keys and identity when this object is deleted, and to the volume of
-                  a broker that is removed. A later cluster of the same name adopts what was retained: it has the same data,
-                  cluster id and credentials.'
+                description: What happens to volumes, credentials and the cluster id when this object is deleted, and to the
+                  volume of a removed broker. If they are retained, a later cluster of the same name reuses them, and has
+                  the same data, cluster id and credentials.
                 enum:
                 - Retain
                 - Delete
                 type: string
                 default: Retain
               replayPolicy:
-                description: Approvals that replays on this cluster need.
+                description: Approvals that replays on this cluster require.
                 properties:
                   approvals:
                     default: 0
-                    description: How many people, other than the one who made the ReplayJob, have to approve its plan.
+                    description: Number of people, other than the creator of the ReplayJob, who must approve its plan.
                     maximum: 2
                     minimum: 0
                     type: integer
                     format: int32
                 type: object
               restoreFrom:
-                description: Fill this new cluster from an Archive before anything else uses it. It happens once for each
-                  Kafka, so the field can stay.
+                description: Restores this new cluster from an Archive before anything else uses it. The restore runs only
+                  once for each Kafka cluster, so you can leave the field in the spec.
                 properties:
                   archive:
-                    description: The Archive that names the bucket and the root key.
+                    description: The Archive that specifies the bucket and the root key.
                     properties:
                       name:
                         description: Name of an Archive in the cluster's namespace.
@@ -2825,9 +2853,9 @@ spec:
                   allowOlderThan:
                     format: date-time
                     type: string
-                    description: 'Consent to restore an older point than the newest: the time of the newest restore point,
-                      as the cluster''s condition names it. It counts for no later point, so a `time` that is left in Git
-                      does no harm.'
+                    description: Confirms that you want an older restore point than the newest. Set it to the time of the
+                      newest restore point, which the cluster's condition reports. The confirmation doesn't apply to any later
+                      restore point, so a `time` that is left in Git does no harm.
                   allowMissing:
                     items:
                       maxLength: 200
@@ -2836,12 +2864,12 @@ spec:
                       type: string
                     maxItems: 2000
                     type: array
-                    description: 'Consent to restore without records that the archive lacks: the entries of `status.restore.missing`.
-                      An entry names the holes of a restore point (`offsets/…`), a damaged object, or the folder of one day''s
-                      packs (`packs/2027-01-31/`). It counts for nothing else, and objects that are sound are always restored,
-                      so it can stay in Git.'
+                    description: Confirms a restore without records that are missing from the archive. Copy the entries from
+                      `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`),
+                      a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). Entries apply to nothing else,
+                      and intact objects are always restored, so the list can remain in Git.
                   parallelism:
-                    description: Number of workers. It is frozen with the plan.
+                    description: Number of workers. Changes have no effect after the restore has started.
                     maximum: 32
                     minimum: 1
                     type: integer
@@ -2850,7 +2878,7 @@ spec:
                 - archive
                 type: object
                 x-kubernetes-validations:
-                - message: 'allowOlderThan is the consent to an older restore point: set time too, or leave it out'
+                - message: 'allowOlderThan confirms the choice of an older restore point: set time too, or remove allowOlderThan'
                   rule: '!has(self.allowOlderThan) || has(self.time)'
               retention:
                 description: Retention classes, which define how long topics keep records.
@@ -2861,50 +2889,52 @@ spec:
                       description: Time for which topics keep records. Kafka counts from the timestamps that producers set.
                       properties:
                         name:
-                          description: Name of the class, for `spec.retention.class` of Topics.
+                          description: Name of the class, which Topics specify in `spec.retention.class`.
                           maxLength: 63
                           type: string
                           x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$')
-                            message: name of a class may have lower-case letters, digits and - only, and can't start or end
-                              with a hyphen
+                            message: name of a class can contain only lower-case letters, digits and hyphens, and can't start
+                              or end with a hyphen
                         keep:
-                          description: 'Age at which Kafka may delete a record: `7y`, `2w`, `7d`, `1d12h`; `1000y` for ever.
-                            Sets `retention.ms`, and `cleanup.policy` to `delete` unless the Topic sets it. With `compact`
-                            alone, it sets `min.compaction.lag.ms`, and the latest record of each key stays.'
+                          description: Age at which Kafka may delete a record, such as `7y`, `2w`, `7d` or `1d12h`. Use `1000y`
+                            to keep records forever. Sets `retention.ms`, and sets `cleanup.policy` to `delete` unless the
+                            Topic specifies a policy. If the policy is only `compact`, it sets `min.compaction.lag.ms`, and
+                            the latest record of each key is kept.
                           maxLength: 32
                           type: string
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months. To keep records for ever, set 1000y'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months. To keep records forever, set 1000y'
                         atLeast:
                           maxLength: 32
                           type: string
-                          description: Minimum time for which every record is kept after it was written. Turns off limits
-                            by size. Records that Kafka would delete earlier, because of an old timestamp, are refused (`lateRecords`).
+                          description: 'Minimum retention: every record is kept for at least this time after it was written.
+                            Turns off retention by size. Kafka rejects records whose timestamps are so old that they would
+                            be deleted earlier (see `lateRecords`).'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months'
                         atMost:
                           maxLength: 32
                           type: string
-                          description: Time after which a record is gone for certain, from brokers' disks as well. Kafka deletes
-                            whole segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records
-                            are gone by this time. Compacted topics can't have it.
+                          description: 'Maximum retention: every record is deleted within this time, including from the brokers''
+                            disks. Kafka deletes whole segments, so records outlast `keep`. Sluice sets `segment.ms` low enough
+                            to meet this limit. Can''t be used with compacted topics.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months'
                         lateRecords:
-                          description: 'What Kafka does with records whose timestamps are older than `keep` minus `atLeast`.
-                            `Refuse`, the default with `atLeast`: the producer gets an error for the whole batch. `Accept`:
-                            Kafka takes them, and the Topic''s condition `FloorKept` reports those that may be gone before
-                            `atLeast` is over.'
+                          description: What Kafka does with records whose timestamps are older than `keep` minus `atLeast`.
+                            With `Refuse`, the default if `atLeast` is set, the producer receives an error for the whole batch.
+                            With `Accept`, Kafka stores the records, and the Topic's `FloorKept` condition reports records
+                            that may be deleted before `atLeast` has passed.
                           enum:
                           - Refuse
                           - Accept
@@ -2912,30 +2942,31 @@ spec:
                         deletionWindow:
                           maxLength: 32
                           type: string
-                          description: 'Time for which a topic is kept, and can be restored, after its Topic with `deletionPolicy:
-                            Delete` was deleted. Its producers are refused meanwhile.'
+                          description: 'Time for which a topic is kept, and can be restored, after its Topic object with `deletionPolicy:
+                            Delete` was deleted. Kafka rejects writes to the topic during this time.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months'
                         allowShorterKeep:
                           maxLength: 32
                           type: string
-                          description: Consent to lowering `keep` to exactly this value. Kafka then deletes older records
-                            in the topics that already have this class. Set it together with the change of `keep`, or afterwards.
-                            It applies to that one change only. A topic that gets this class later needs its own consent (`allowShorterRetention`).
+                          description: Confirms that `keep` may be lowered to exactly this value. Kafka then deletes older
+                            records in the topics that already use this class. Set it together with the change of `keep`,
+                            or afterwards. It applies to that one change only. A topic that joins this class later needs its
+                            own confirmation (`allowShorterRetention`).
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                            message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
-                              y (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                              183d for six months'
+                            message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                              are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                              in days: 183d for six months'
                       required:
                       - name
                       - keep
                       type: object
                       x-kubernetes-validations:
-                      - message: 'keep has to be above zero: Kafka would delete every record'
+                      - message: keep must be greater than zero, because Kafka would otherwise delete every record
                         rule: '![self.keep, has(self.atLeast) ? self.atLeast : ''1s'', has(self.atMost) ? self.atMost : ''1s''].all(d,
                           d.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$''))
                           || ((self.keep.contains(''y'') ? int(self.keep.substring(0, self.keep.indexOf(''y''))) * 31536000000
@@ -2944,8 +2975,8 @@ spec:
                           ? self.keep.indexOf(''w'') : self.keep.indexOf(''y'')) + 1, self.keep.indexOf(''d''))) * 86400000
                           : 0) + duration(self.keep.substring((self.keep.contains(''d'') ? self.keep.indexOf(''d'') : (self.keep.contains(''w'')
                           ? self.keep.indexOf(''w'') : self.keep.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) > 0'
-                      - message: atLeast has to be below keep, because keep minus atLeast is how old a record may be when
-                          it is written. Raise keep, or lower atLeast
+                      - message: atLeast must be less than keep, because keep minus atLeast is the maximum age of a record
+                          when it is written. Raise keep, or lower atLeast
                         rule: '![self.keep, has(self.atLeast) ? self.atLeast : ''1s'', has(self.atMost) ? self.atMost : ''1s''].all(d,
                           d.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$''))
                           || !has(self.atLeast) || ((self.atLeast.contains(''y'') ? int(self.atLeast.substring(0, self.atLeast.indexOf(''y'')))
@@ -2973,7 +3004,7 @@ spec:
                           : 0) + duration(self.keep.substring((self.keep.contains(''d'') ? self.keep.indexOf(''d'') : (self.keep.contains(''w'')
                           ? self.keep.indexOf(''w'') : self.keep.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) && has(self.lateRecords)
                           && self.lateRecords == ''Accept'')'
-                      - message: atMost has to be above keep, because Kafka deletes records some time after they are due.
+                      - message: atMost must be greater than keep, because Kafka deletes records some time after they expire.
                           Raise atMost, or lower keep
                         rule: '![self.keep, has(self.atLeast) ? self.atLeast : ''1s'', has(self.atMost) ? self.atMost : ''1s''].all(d,
                           d.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$''))
@@ -3001,7 +3032,7 @@ spec:
                 - classes
                 type: object
               schemaRegistry:
-                description: The schema registry of this Kafka, for Topics with `spec.schema.registry`.
+                description: The schema registry of this cluster, for Topics with `spec.schema.registry`.
                 properties:
                   url:
                     description: Address of the registry. For Apicurio it ends with the path of Confluent's API, such as `/apis/ccompat/v7`.
@@ -3010,7 +3041,7 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches('^https?://[a-zA-Z0-9._:\\[\\]-]+(/[a-zA-Z0-9._~/%-]*)?$')
                       message: url has to be one URL that begins with https:// or http://, without credentials or a query;
-                        credentials go into the Secret of secretName
+                        put credentials in the Secret that secretName refers to
                   secretName:
                     maxLength: 253
                     minLength: 1
@@ -3024,9 +3055,9 @@ spec:
                 - message: 'the credentials in secretName would be sent unencrypted: use a url that begins with https://'
                   rule: '!has(self.secretName) || self.url.startsWith(''https://'')'
               keys:
-                description: Rotation of the cluster's certificates and CAs without restarts, and rotation and revocation
-                  of Users' credentials. `{}` allows all of it on request. Adding it to a running cluster restarts each node
-                  twice. For an external cluster, only `keys.users` can be set.
+                description: Enables rotation of the cluster's certificates and CAs without restarts, and rotation and revocation
+                  of Users' credentials. With `{}`, all of these are available on request. Adding the field to a running cluster
+                  restarts each node twice. For an external cluster, only `keys.users` can be set.
                 properties:
                   certificateLifetime:
                     maxLength: 32
@@ -3035,9 +3066,9 @@ spec:
                       of this time, without a restart. Default: `365d`.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   caLifetime:
                     maxLength: 32
                     type: string
@@ -3045,9 +3076,9 @@ spec:
                       of this time, without a restart. Default: ten years, and replaced only on request.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   caOverlap:
                     maxLength: 32
                     type: string
@@ -3055,9 +3086,9 @@ spec:
                       sign certificates. Default: `7d`, or a quarter of `caLifetime` if that is less.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   clientsCaLifetime:
                     maxLength: 32
                     type: string
@@ -3065,9 +3096,9 @@ spec:
                       of this time, without a restart. Default: ten years, and replaced only on request.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   quorumCaLifetime:
                     maxLength: 32
                     type: string
@@ -3075,13 +3106,13 @@ spec:
                       them after two thirds of this time, which restarts each node once. Default: ten years.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   inMaintenanceWindows:
                     type: boolean
                     description: 'Whether renewals of the cluster''s certificates and CAs wait for one of the `maintenanceWindows`.
-                      They wait for half of the remaining validity at most. Default: false.'
+                      A renewal waits for at most half of the remaining validity. Default: false.'
                   ca:
                     description: Your own CA for listeners and replication. Anybody with a certificate from this CA can be
                       a super user, so use the CA for this cluster only.
@@ -3095,7 +3126,8 @@ spec:
                         - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                           message: secretName has to be the name of a Secret in the cluster's namespace
                       issuerRef:
-                        description: Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it.
+                        description: The cert-manager issuer to use. Sluice creates the Certificate, and cert-manager renews
+                          it.
                         properties:
                           name:
                             description: Name of the issuer.
@@ -3118,16 +3150,16 @@ spec:
                       duration:
                         maxLength: 32
                         type: string
-                        description: 'With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for
-                          a CA.'
+                        description: 'With `issuerRef`: the certificate lifetime to request. Default: `90d` for a listener,
+                          `365d` for a CA.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       caSecretRef:
-                        description: Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
-                          CA. Public root CAs needn't be added.
+                        description: Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
+                          CA. You don't have to add public root CAs.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -3147,11 +3179,11 @@ spec:
                       message: set either secretName (you provide the certificate) or issuerRef (cert-manager issues it)
                       rule: has(self.secretName) != has(self.issuerRef)
                     - &id036
-                      message: 'duration needs issuerRef, because Sluice doesn''t renew the certificate in your Secret: leave
-                        duration out'
+                      message: 'duration requires issuerRef, because Sluice doesn''t renew a certificate in your own Secret:
+                        remove duration'
                       rule: '!has(self.duration) || has(self.issuerRef)'
                     - &id037
-                      message: 'duration has to be at least 1h: cert-manager issues no shorter certificates'
+                      message: duration has to be at least 1h, which is the shortest lifetime that cert-manager supports
                       rule: '!has(self.duration) || !self.duration.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (self.duration.contains(''y'') ? int(self.duration.substring(0, self.duration.indexOf(''y'')))
                         * 31536000000 : 0) + (self.duration.contains(''w'') ? int(self.duration.substring(self.duration.indexOf(''y'')
@@ -3173,7 +3205,8 @@ spec:
                         - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                           message: secretName has to be the name of a Secret in the cluster's namespace
                       issuerRef:
-                        description: Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it.
+                        description: The cert-manager issuer to use. Sluice creates the Certificate, and cert-manager renews
+                          it.
                         properties:
                           name:
                             description: Name of the issuer.
@@ -3196,16 +3229,16 @@ spec:
                       duration:
                         maxLength: 32
                         type: string
-                        description: 'With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for
-                          a CA.'
+                        description: 'With `issuerRef`: the certificate lifetime to request. Default: `90d` for a listener,
+                          `365d` for a CA.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       caSecretRef:
-                        description: Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
-                          CA. Public root CAs needn't be added.
+                        description: Additional CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
+                          CA. You don't have to add public root CAs.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -3233,9 +3266,9 @@ spec:
                         description: 'Age at which a password is replaced, such as `30d`. Default: only on request.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       certificateLifetime:
                         maxLength: 32
                         type: string
@@ -3243,37 +3276,37 @@ spec:
                           a year.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       unusedFor:
                         maxLength: 32
                         type: string
-                        description: 'Time without a connection at any broker after which a former login (credentials that
-                          were replaced) stops being valid. On an external cluster, such a login stays valid until the next
-                          rotation. Default: `1d`.'
+                        description: 'After a rotation, the previous credentials become invalid once no client has been connected
+                          with them for this long. On an external cluster, they remain valid until the next rotation. Default:
+                          `1d`.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       maxOverlap:
                         maxLength: 32
                         type: string
-                        description: 'Time after its replacement at which a former login stops being valid, even if clients
-                          still use it. Default: no limit.'
+                        description: 'Maximum time for which the previous credentials remain valid after a rotation, even
+                          if clients still use them. Default: no limit.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       inMaintenanceWindows:
                         type: boolean
-                        description: 'Whether credentials that have reached their lifetime wait for one of the cluster''s
+                        description: 'Whether rotations that are due because of a lifetime wait for one of the cluster''s
                           `maintenanceWindows`. Default: false.'
                     type: object
                     x-kubernetes-validations:
-                    - message: 'passwordLifetime has to be between 10m and 3650d: clients need time to read a new password'
+                    - message: passwordLifetime has to be between 10m and 3650d, because clients need time to read a new password
                       rule: '!has(self.passwordLifetime) || !self.passwordLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (((self.passwordLifetime.contains(''y'') ? int(self.passwordLifetime.substring(0, self.passwordLifetime.indexOf(''y'')))
                         * 31536000000 : 0) + (self.passwordLifetime.contains(''w'') ? int(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''y'')
@@ -3290,8 +3323,8 @@ spec:
                         * 86400000 : 0) + duration(self.passwordLifetime.substring((self.passwordLifetime.contains(''d'')
                         ? self.passwordLifetime.indexOf(''d'') : (self.passwordLifetime.contains(''w'') ? self.passwordLifetime.indexOf(''w'')
                         : self.passwordLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                    - message: 'certificateLifetime has to be between 10m and 240d: certificates are renewed after two thirds
-                        of a year at the latest'
+                    - message: certificateLifetime has to be between 10m and 240d, because certificates are renewed after
+                        two thirds of a year at the latest
                       rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (((self.certificateLifetime.contains(''y'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''y'')))
                         * 31536000000 : 0) + (self.certificateLifetime.contains(''w'') ? int(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''y'')
@@ -3308,8 +3341,8 @@ spec:
                         * 86400000 : 0) + duration(self.certificateLifetime.substring((self.certificateLifetime.contains(''d'')
                         ? self.certificateLifetime.indexOf(''d'') : (self.certificateLifetime.contains(''w'') ? self.certificateLifetime.indexOf(''w'')
                         : self.certificateLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 20736000000)'
-                    - message: 'unusedFor has to be between 10m and 3650d: a client that restarts is without a connection
-                        for a while'
+                    - message: unusedFor has to be between 10m and 3650d, because a client is disconnected for a while when
+                        it restarts
                       rule: '!has(self.unusedFor) || !self.unusedFor.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (((self.unusedFor.contains(''y'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''y'')))
                         * 31536000000 : 0) + (self.unusedFor.contains(''w'') ? int(self.unusedFor.substring(self.unusedFor.indexOf(''y'')
@@ -3324,8 +3357,8 @@ spec:
                         * 86400000 : 0) + duration(self.unusedFor.substring((self.unusedFor.contains(''d'') ? self.unusedFor.indexOf(''d'')
                         : (self.unusedFor.contains(''w'') ? self.unusedFor.indexOf(''w'') : self.unusedFor.indexOf(''y'')))
                         + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                    - message: 'maxOverlap has to be between 1m and 3650d: to end logins at once, run kubectl sluice revoke
-                        user'
+                    - message: maxOverlap has to be between 1m and 3650d, because clients need time to switch. To invalidate
+                        credentials immediately, run kubectl sluice revoke user
                       rule: '!has(self.maxOverlap) || !self.maxOverlap.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (((self.maxOverlap.contains(''y'') ? int(self.maxOverlap.substring(0, self.maxOverlap.indexOf(''y'')))
                         * 31536000000 : 0) + (self.maxOverlap.contains(''w'') ? int(self.maxOverlap.substring(self.maxOverlap.indexOf(''y'')
@@ -3342,7 +3375,8 @@ spec:
                         + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
                 type: object
                 x-kubernetes-validations:
-                - message: 'certificateLifetime has to be between 3m and 3650d: brokers need a minute to load a new certificate'
+                - message: certificateLifetime has to be between 3m and 3650d, because brokers need a minute to load a new
+                    certificate
                   rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.certificateLifetime.contains(''y'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.certificateLifetime.contains(''w'') ? int(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''y'')
@@ -3359,7 +3393,7 @@ spec:
                     * 86400000 : 0) + duration(self.certificateLifetime.substring((self.certificateLifetime.contains(''d'')
                     ? self.certificateLifetime.indexOf(''d'') : (self.certificateLifetime.contains(''w'') ? self.certificateLifetime.indexOf(''w'')
                     : self.certificateLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: 'caLifetime has to be between 30m and 3650d: clients need time to read a new CA'
+                - message: caLifetime has to be between 30m and 3650d, because clients need time to read a new CA
                   rule: '!has(self.caLifetime) || !self.caLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.caLifetime.contains(''y'') ? int(self.caLifetime.substring(0, self.caLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.caLifetime.contains(''w'') ? int(self.caLifetime.substring(self.caLifetime.indexOf(''y'')
@@ -3374,7 +3408,7 @@ spec:
                     * 86400000 : 0) + duration(self.caLifetime.substring((self.caLifetime.contains(''d'') ? self.caLifetime.indexOf(''d'')
                     : (self.caLifetime.contains(''w'') ? self.caLifetime.indexOf(''w'') : self.caLifetime.indexOf(''y'')))
                     + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: 'caOverlap has to be between 10s and 365d: clients need time to read a new CA'
+                - message: caOverlap has to be between 10s and 365d, because clients need time to read a new CA
                   rule: '!has(self.caOverlap) || !self.caOverlap.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.caOverlap.contains(''y'') ? int(self.caOverlap.substring(0, self.caOverlap.indexOf(''y'')))
                     * 31536000000 : 0) + (self.caOverlap.contains(''w'') ? int(self.caOverlap.substring(self.caOverlap.indexOf(''y'')
@@ -3389,7 +3423,7 @@ spec:
                     * 86400000 : 0) + duration(self.caOverlap.substring((self.caOverlap.contains(''d'') ? self.caOverlap.indexOf(''d'')
                     : (self.caOverlap.contains(''w'') ? self.caOverlap.indexOf(''w'') : self.caOverlap.indexOf(''y''))) +
                     1) + ''0s'').getMilliseconds()) <= 31536000000)'
-                - message: 'clientsCaLifetime has to be between 30m and 3650d: clients need time to read a new certificate'
+                - message: clientsCaLifetime has to be between 30m and 3650d, because clients need time to read a new certificate
                   rule: '!has(self.clientsCaLifetime) || !self.clientsCaLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.clientsCaLifetime.contains(''y'') ? int(self.clientsCaLifetime.substring(0, self.clientsCaLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.clientsCaLifetime.contains(''w'') ? int(self.clientsCaLifetime.substring(self.clientsCaLifetime.indexOf(''y'')
@@ -3406,7 +3440,8 @@ spec:
                     * 86400000 : 0) + duration(self.clientsCaLifetime.substring((self.clientsCaLifetime.contains(''d'') ?
                     self.clientsCaLifetime.indexOf(''d'') : (self.clientsCaLifetime.contains(''w'') ? self.clientsCaLifetime.indexOf(''w'')
                     : self.clientsCaLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: 'quorumCaLifetime has to be between 1d and 3650d: each new CA of the quorum restarts all nodes'
+                - message: quorumCaLifetime has to be between 1d and 3650d, because each replacement of the quorum's CA restarts
+                    all Kafka nodes
                   rule: '!has(self.quorumCaLifetime) || !self.quorumCaLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.quorumCaLifetime.contains(''y'') ? int(self.quorumCaLifetime.substring(0, self.quorumCaLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.quorumCaLifetime.contains(''w'') ? int(self.quorumCaLifetime.substring(self.quorumCaLifetime.indexOf(''y'')
@@ -3423,7 +3458,7 @@ spec:
                     duration(self.quorumCaLifetime.substring((self.quorumCaLifetime.contains(''d'') ? self.quorumCaLifetime.indexOf(''d'')
                     : (self.quorumCaLifetime.contains(''w'') ? self.quorumCaLifetime.indexOf(''w'') : self.quorumCaLifetime.indexOf(''y'')))
                     + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: caOverlap can be a quarter of caLifetime at most, since the overlap has to end before the former
+                - message: caOverlap can be at most a quarter of caLifetime, because the overlap has to end before the previous
                     CA expires
                   rule: '!has(self.caLifetime) || !has(self.caOverlap) || !self.caLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || !self.caOverlap.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
@@ -3440,7 +3475,7 @@ spec:
                     * 86400000 : 0) + duration(self.caLifetime.substring((self.caLifetime.contains(''d'') ? self.caLifetime.indexOf(''d'')
                     : (self.caLifetime.contains(''w'') ? self.caLifetime.indexOf(''w'') : self.caLifetime.indexOf(''y'')))
                     + 1) + ''0s'').getMilliseconds())'
-                - message: 'Sluice doesn''t renew a CA of your own: leave out caLifetime if keys.ca is set, and clientsCaLifetime
+                - message: 'Sluice doesn''t renew a CA that you provide: remove caLifetime if keys.ca is set, and remove clientsCaLifetime
                     if keys.clientsCa is set'
                   rule: '!(has(self.ca) && has(self.caLifetime)) && !(has(self.clientsCa) && has(self.clientsCaLifetime))'
               regions:
@@ -3452,8 +3487,8 @@ spec:
                 maxItems: 32
                 minItems: 1
                 type: array
-                description: All regions in which the cluster stores data, by names of your choice (`eu`, `eu-central-1`).
-                  Records of a Topic with `spec.residency` are copied here only if its `spec.residency` lists all of these
+                description: All regions in which the cluster stores data, under names that you choose (`eu`, `eu-central-1`).
+                  Records of a Topic with `spec.residency` are copied to this cluster only if that field lists all of these
                   regions.
                 x-kubernetes-list-type: set
               allowedNamespaces:
@@ -3469,13 +3504,13 @@ spec:
                   set it to `false` first.
                 type: boolean
               tenants:
-                description: Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces
-                  may use any name that has no tenant's prefix. The cluster's own namespace may use all names.
+                description: Namespaces whose objects may use only Kafka names with certain prefixes. Other allowed namespaces
+                  may use any name that doesn't start with a tenant's prefix. The cluster's own namespace may use all names.
                 items:
                   description: A namespace, and the names in Kafka that belong to it.
                   properties:
                     namespace:
-                      description: The namespace. `allowedNamespaces` must allow it, too.
+                      description: The tenant's namespace, which must also be in `allowedNamespaces`.
                       maxLength: 63
                       type: string
                       x-kubernetes-validations:
@@ -3489,8 +3524,8 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - rule: self.matches('^[a-zA-Z0-9][a-zA-Z0-9._-]*$')
-                          message: 'a prefix has to start with a letter or digit, and may have only letters, digits, dots,
-                            underscores and hyphens. It takes no wildcard: write "shop." instead of "shop.*"'
+                          message: 'a prefix has to start with a letter or digit, and may contain only letters, digits, dots,
+                            underscores and hyphens. Wildcards are not supported: write "shop." instead of "shop.*"'
                       maxItems: 20
                       minItems: 1
                       type: array
@@ -3506,7 +3541,7 @@ spec:
                 x-kubernetes-list-type: map
             type: object
             x-kubernetes-validations:
-            - message: set either nodePools (Sluice runs Kafka) or external (Kafka exists already)
+            - message: set either nodePools (for a Kafka cluster that Sluice runs) or external (for an existing Kafka cluster)
               rule: has(self.external) != has(self.nodePools)
             - message: 'a cluster can''t change between nodePools and external: create another MessagingCluster'
               rule: has(self.external) == has(oldSelf.external)
@@ -3515,46 +3550,49 @@ spec:
             - message: at least one node pool needs the role broker
               rule: '!has(self.nodePools) || self.nodePools.exists(p, ''broker'' in p.roles)'
             - fieldPath: .version
-              message: 'unknown version: this release of Sluice runs Kafka 4.3.1, 4.4.0'
+              message: 'unknown version: this release of Sluice supports Kafka 4.3.1, 4.4.0'
               rule: '!has(self.version) || self.version in [''4.3.1'', ''4.4.0'']'
-            - message: 'Sluice doesn''t configure an external cluster: leave out version, image, config, allowShorterRetention,
+            - message: 'Sluice doesn''t configure an external cluster: remove version, image, config, allowShorterRetention,
                 template, upgrade, maintenanceWindows, rebalance and failover'
               rule: '!has(self.external) || !(has(self.version) || has(self.image) || has(self.config) || has(self.allowShorterRetention)
                 || has(self.template) || has(self.upgrade) || has(self.maintenanceWindows) || has(self.rebalance) || has(self.failover))'
-            - message: 'an external cluster has its own listeners: leave out listeners, and set its addresses in external.bootstrapServers'
+            - message: 'an external cluster has its own listeners: remove listeners, and set the cluster''s addresses in external.bootstrapServers'
               rule: '!has(self.external) || self.listeners.all(l, l.name == ''tls'' && l.port == 9093 && l.type == ''ClusterIP''
                 && l.authentication == ''TLS'')'
-            - message: 'Sluice creates no NetworkPolicies or volumes for an external cluster, and deletes none: leave out
-                networkPolicy and deletionPolicy'
+            - message: 'Sluice doesn''t manage NetworkPolicies or volumes for an external cluster: remove networkPolicy and
+                deletionPolicy'
               rule: '!has(self.external) || (self.networkPolicy.enabled && !has(self.networkPolicy.clientPeers) && self.deletionPolicy
                 == ''Retain'')'
-            - message: 'a cluster can''t be lowered to a single controller, and its only controller can''t be replaced by
-                another one: set at least 3 controllers, in the same pool or in another one'
+            - message: 'a cluster can''t be scaled down to a single controller, and a single controller can''t be replaced
+                by another single controller: configure at least 3 controllers, in one pool or several'
               rule: '!has(oldSelf.nodePools) || !has(self.nodePools) || self.nodePools.filter(p, ''controller'' in p.roles).map(p,
                 p.replicas).sum() >= 3 || (oldSelf.nodePools.filter(p, ''controller'' in p.roles).all(p, self.nodePools.exists(q,
                 q.name == p.name && q.replicas == p.replicas)) && self.nodePools.filter(p, ''controller'' in p.roles).all(p,
                 oldSelf.nodePools.exists(q, q.name == p.name)))'
-            - message: 'an odd number of controllers is needed: one controller more doesn''t help the cluster survive another
-                failure'
+            - message: the cluster needs an odd number of controllers, because an even number tolerates no more failures than
+                the odd number below it
               rule: '!has(self.nodePools) || self.nodePools.filter(p, ''controller'' in p.roles).map(p, p.replicas).sum()
                 % 2 == 1'
-            - message: 'two listeners have the same port: give each listener its own'
+            - message: 'two listeners have the same port: use a different port for each listener'
               rule: self.listeners.all(a, self.listeners.filter(b, a.port == b.port).size() == 1)
-            - message: 'the listener names controller and replication are the operator''s own: choose another name'
+            - message: 'the listener names controller and replication are reserved for Sluice: choose another name'
               rule: self.listeners.all(a, !(a.name in ['controller', 'replication']))
-            - message: 'a listener for tokens needs Sluice''s classes in the brokers: add keys: {} to the spec'
+            - message: 'a listener with token authentication requires spec.keys, which loads Sluice''s authentication classes
+                into the brokers: add keys: {} to the spec'
               rule: has(self.keys) || has(self.external) || self.listeners.all(l, !(l.authentication in ['ServiceAccount',
                 'OIDC']))
-            - message: 'Sluice doesn''t have the certificates and CAs of an external cluster: in spec.keys, set only keys.users'
+            - message: 'Sluice doesn''t manage the certificates and CAs of an external cluster: in spec.keys, set only keys.users'
               rule: '!has(self.external) || !has(self.keys) || !(has(self.keys.certificateLifetime) || has(self.keys.caLifetime)
                 || has(self.keys.caOverlap) || has(self.keys.clientsCaLifetime) || has(self.keys.quorumCaLifetime) || has(self.keys.inMaintenanceWindows))'
-            - message: 'keys.users.inMaintenanceWindows would wait for ever: add maintenanceWindows, or leave it out'
+            - message: 'keys.users.inMaintenanceWindows requires a maintenance window: add maintenanceWindows, or remove the
+                field'
               rule: '!has(self.keys) || !has(self.keys.users) || !has(self.keys.users.inMaintenanceWindows) || !self.keys.users.inMaintenanceWindows
                 || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)'
-            - message: 'keys.inMaintenanceWindows has no window to wait for: add maintenanceWindows, or leave it out'
+            - message: 'keys.inMaintenanceWindows requires a maintenance window: add maintenanceWindows, or remove the field'
               rule: '!has(self.keys) || !has(self.keys.inMaintenanceWindows) || !self.keys.inMaintenanceWindows || (has(self.maintenanceWindows)
                 && size(self.maintenanceWindows) > 0)'
-            - message: 'a listener''s certificate needs brokers that reload their keys: add keys: {} to the spec'
+            - message: 'a custom listener certificate requires spec.keys, which lets brokers reload certificates: add keys:
+                {} to the spec'
               rule: has(self.keys) || self.listeners.all(l, !has(l.certificate))
             - message: 'a container in sidecars or initContainers uses the port of a listener, and all containers of a pod
                 share its ports: choose another port'
@@ -3567,8 +3605,9 @@ spec:
               rule: '!has(self.nodePools) || self.nodePools.all(n, !has(n.template) || ((!has(n.template.sidecars) || n.template.sidecars.all(c,
                 !has(c.ports) || c.ports.all(p, !self.listeners.exists(l, l.port == p.containerPort)))) && (!has(n.template.initContainers)
                 || n.template.initContainers.all(c, !has(c.ports) || c.ports.all(p, !self.listeners.exists(l, l.port == p.containerPort))))))'
-            - message: 'template.securityContext.runAsUser can''t be changed: the files on the volumes belong to the user
-                that the pool began with. Restore the former value. To run brokers as another user, add another pool'
+            - message: template.securityContext.runAsUser can't be changed, because the files on the volumes belong to the
+                user that the pool was created with. Restore the previous value. To run brokers as another user, add another
+                pool
               rule: '!has(self.nodePools) || !has(oldSelf.nodePools) || self.nodePools.all(n, oldSelf.nodePools.all(o, o.name
                 != n.name || (has(n.template) ? n.template.?securityContext.?runAsUser.orValue(1001) : self.?template.?securityContext.?runAsUser.orValue(1001))
                 == (has(o.template) ? o.template.?securityContext.?runAsUser.orValue(1001) : oldSelf.?template.?securityContext.?runAsUser.orValue(1001))))'
@@ -3577,7 +3616,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -3588,14 +3628,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -3603,7 +3643,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -3626,15 +3666,15 @@ spec:
                 description: Kafka version that every node runs.
               formatVersion:
                 type: string
-                description: 'The oldest Kafka version that can read the cluster''s metadata: the version that the cluster
-                  was formatted with, or a later version whose feature levels have been finalized.'
+                description: The oldest Kafka version that can read the cluster's metadata. This is the version that the cluster
+                  was formatted with, or a later version whose feature levels have been finalized.
               brokers:
                 type: integer
                 description: Number of brokers.
                 format: int64
               capabilities:
-                description: 'For an external cluster: the features of Sluice that work with this Kafka, and what the others
-                  lack. `kubectl sluice doctor` prints them.'
+                description: 'For an external cluster: which features of Sluice work with the cluster, and what the other
+                  features would need. `kubectl sluice doctor` prints this list.'
                 items:
                   description: Whether a feature of Sluice works with this Kafka.
                   properties:
@@ -3644,7 +3684,7 @@ spec:
                         `Import`.'
                       type: string
                     works:
-                      description: 'Whether the feature can be used. `Unknown`: Sluice couldn''t try it.'
+                      description: 'Whether the feature can be used. `Unknown`: Sluice couldn''t check it.'
                       enum:
                       - 'Yes'
                       - Partly
@@ -3653,7 +3693,7 @@ spec:
                       type: string
                     message:
                       type: string
-                      description: What this Kafka lacks, unless `works` is `Yes`.
+                      description: Why the feature is unavailable, limited or unchecked. Missing if `works` is `Yes`.
                   required:
                   - name
                   - works
@@ -3676,22 +3716,21 @@ spec:
                       type: string
                     zone:
                       type: string
-                      description: The zone in which the node stays, if its pool has `zones`.
+                      description: The zone to which the node is assigned, if its pool sets `zones`.
                     ready:
                       description: Whether the pod is ready.
                       type: boolean
                     current:
-                      description: Whether the pod runs what the spec asks for.
+                      description: Whether the pod is up to date with the spec.
                       type: boolean
                     awaySince:
                       type: string
-                      description: Since when the broker has been unavailable. Missing while it serves clients.
+                      description: When the broker became unavailable. Not set while the broker serves clients.
                     transfer:
-                      description: 'What becomes of the broker''s replicas. `Filling`: the broker is new, and gets its share
-                        of the replicas. `Draining`: the broker is no longer in the spec, and is removed when other brokers
-                        have all of its replicas. `Replaced`: the broker has been unavailable for too long, and other brokers
-                        have its replicas until it is back. `Balancing`: replicas are being balanced over the brokers, as
-                        requested.'
+                      description: 'Why the broker''s replicas are being moved. `Filling`: the broker is new, and receives
+                        its share of the replicas. `Draining`: the broker is no longer in the spec, and is removed once its
+                        replicas are on other brokers. `Replaced`: the broker has been unavailable for too long, and other
+                        brokers store its replicas until it returns. `Balancing`: a rebalance was requested.'
                       enum:
                       - Filling
                       - Draining
@@ -3707,7 +3746,7 @@ spec:
                   type: object
                 type: array
               listeners:
-                description: Where clients connect.
+                description: Addresses of the listeners.
                 items:
                   description: Address at which clients connect to a listener.
                   properties:
@@ -3723,8 +3762,8 @@ spec:
                   type: object
                 type: array
               storage:
-                description: Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when it has
-                  room again.
+                description: Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when the
+                  disk has enough free space again.
                 items:
                   description: A broker's disk when `room` last changed, or its size.
                   properties:
@@ -3733,8 +3772,8 @@ spec:
                       type: integer
                       format: int64
                     room:
-                      description: 'State of the disk''s free space. `Low`: less than a tenth is free, or the disk will be
-                        full within six hours at its present growth. `Filling`: it will be full within three days. `Enough`:
+                      description: 'State of the disk''s free space. `Low`: less than 10 % is free, or the disk will be full
+                        within six hours at its current growth rate. `Filling`: it will be full within three days. `Enough`:
                         neither applies.'
                       enum:
                       - Enough
@@ -3745,8 +3784,7 @@ spec:
                       description: Size of the volume.
                       type: string
                     used:
-                      description: How much of the disk was used when Sluice last updated this entry; metrics have the present
-                        number.
+                      description: Disk usage when Sluice last updated this entry. The metrics report the current usage.
                       type: string
                     fullAt:
                       type: string
@@ -3762,7 +3800,8 @@ spec:
                 - broker
                 x-kubernetes-list-type: map
               strayFolders:
-                description: Brokers that have stray folders, and brokers whose disks Sluice can't check for them.
+                description: Brokers that have stray folders (leftover data of moved or deleted replicas), and brokers whose
+                  disks Sluice can't check for them.
                 items:
                   description: 'The stray folders of a broker: data of replicas that were moved away or deleted while the
                     broker was down.'
@@ -3773,7 +3812,7 @@ spec:
                       format: int64
                     folders:
                       type: integer
-                      description: Number of stray folders at the last check; missing if Sluice hasn't seen any.
+                      description: Number of stray folders at the last check. Not set if Sluice hasn't seen any.
                       format: int64
                     size:
                       type: string
@@ -3818,16 +3857,16 @@ spec:
                         format: int64
                       type: array
                     allowedAt:
-                      description: When Sluice recorded the consent, before it did anything.
+                      description: When Sluice recorded the confirmation, before it started the election.
                       type: string
                     leader:
                       type: integer
-                      description: The broker that became leader; missing as long as there is none.
+                      description: The broker that became leader. Not set until a leader is elected.
                       format: int64
                     overtaken:
                       default: false
-                      description: True if Sluice can't tell whether the election took place, because leadership changed or
-                        the topic was deleted while the operator was down.
+                      description: True if Sluice can't determine whether the election took place, because the leader changed
+                        or the topic was deleted while the operator was down.
                       type: boolean
                     audited:
                       default: false
@@ -3850,7 +3889,7 @@ spec:
                 description: True once all nodes support logins (several names and credentials for one User), so that Users'
                   credentials can be rotated and revoked (`spec.keys`). It never becomes false again.
               keys:
-                description: Ages of the cluster's certificates and CAs, and their replacements (`spec.keys`).
+                description: Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).
                 properties:
                   certificates:
                     description: Certificates of the brokers' listeners.
@@ -3858,7 +3897,7 @@ spec:
                       since:
                         format: date-time
                         type: string
-                        description: When the CA or certificate was created, or replaced the former one.
+                        description: When the CA or certificate was created, or when it replaced the previous one.
                       expires:
                         format: date-time
                         type: string
@@ -3869,7 +3908,7 @@ spec:
                         description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
                       underWay:
                         type: string
-                        description: The present step of a replacement, and what it waits for.
+                        description: The current step of a replacement, and what that step is waiting for.
                       signsAt:
                         format: date-time
                         type: string
@@ -3878,18 +3917,18 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a former CA.
+                        description: Latest time until which nodes accept certificates from a previous CA.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
                         format: int64
                       request:
                         type: string
-                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
-                          as `sluice.dev/rotate-ca`.
+                        description: 'The last replacement request that Sluice has processed: the value of an annotation such
+                          as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice has refused the request in `request`.
+                        description: Why Sluice rejected the request in `request`.
                     type: object
                   ca:
                     description: The CA that signs the listeners' certificates, and that clients trust.
@@ -3897,7 +3936,7 @@ spec:
                       since:
                         format: date-time
                         type: string
-                        description: When the CA or certificate was created, or replaced the former one.
+                        description: When the CA or certificate was created, or when it replaced the previous one.
                       expires:
                         format: date-time
                         type: string
@@ -3908,7 +3947,7 @@ spec:
                         description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
                       underWay:
                         type: string
-                        description: The present step of a replacement, and what it waits for.
+                        description: The current step of a replacement, and what that step is waiting for.
                       signsAt:
                         format: date-time
                         type: string
@@ -3917,18 +3956,18 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a former CA.
+                        description: Latest time until which nodes accept certificates from a previous CA.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
                         format: int64
                       request:
                         type: string
-                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
-                          as `sluice.dev/rotate-ca`.
+                        description: 'The last replacement request that Sluice has processed: the value of an annotation such
+                          as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice has refused the request in `request`.
+                        description: Why Sluice rejected the request in `request`.
                     type: object
                   clientsCa:
                     description: The CA that signs Users' certificates.
@@ -3936,7 +3975,7 @@ spec:
                       since:
                         format: date-time
                         type: string
-                        description: When the CA or certificate was created, or replaced the former one.
+                        description: When the CA or certificate was created, or when it replaced the previous one.
                       expires:
                         format: date-time
                         type: string
@@ -3947,7 +3986,7 @@ spec:
                         description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
                       underWay:
                         type: string
-                        description: The present step of a replacement, and what it waits for.
+                        description: The current step of a replacement, and what that step is waiting for.
                       signsAt:
                         format: date-time
                         type: string
@@ -3956,18 +3995,18 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a former CA.
+                        description: Latest time until which nodes accept certificates from a previous CA.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
                         format: int64
                       request:
                         type: string
-                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
-                          as `sluice.dev/rotate-ca`.
+                        description: 'The last replacement request that Sluice has processed: the value of an annotation such
+                          as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice has refused the request in `request`.
+                        description: Why Sluice rejected the request in `request`.
                     type: object
                   quorumCa:
                     description: The CA of connections to the controllers.
@@ -3975,7 +4014,7 @@ spec:
                       since:
                         format: date-time
                         type: string
-                        description: When the CA or certificate was created, or replaced the former one.
+                        description: When the CA or certificate was created, or when it replaced the previous one.
                       expires:
                         format: date-time
                         type: string
@@ -3986,7 +4025,7 @@ spec:
                         description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
                       underWay:
                         type: string
-                        description: The present step of a replacement, and what it waits for.
+                        description: The current step of a replacement, and what that step is waiting for.
                       signsAt:
                         format: date-time
                         type: string
@@ -3995,27 +4034,27 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a former CA.
+                        description: Latest time until which nodes accept certificates from a previous CA.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
                         format: int64
                       request:
                         type: string
-                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
-                          as `sluice.dev/rotate-ca`.
+                        description: 'The last replacement request that Sluice has processed: the value of an annotation such
+                          as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice has refused the request in `request`.
+                        description: Why Sluice rejected the request in `request`.
                     type: object
                 type: object
               restore:
                 description: The restore from an archive (`spec.restoreFrom`).
                 properties:
                   phase:
-                    description: '`Pending`: nothing is written yet, and `message` says why. `Abandoned`: `spec.restoreFrom`
-                      was removed before the end. `Refused`: this Kafka is in use, and nothing is restored. In these two phases
-                      and in `Completed`, the cluster''s other objects don''t wait.'
+                    description: '`Pending`: nothing has been written yet, and `message` explains why. `Abandoned`: `spec.restoreFrom`
+                      was removed before the restore finished. `Refused`: this Kafka cluster is in use, and nothing is restored.
+                      The cluster''s other objects wait until the phase is `Completed`, `Abandoned` or `Refused`.'
                     enum:
                     - Pending
                     - AwaitingApproval
@@ -4026,17 +4065,17 @@ spec:
                     type: string
                   message:
                     default: ''
-                    description: What happens now, or the result.
+                    description: Current progress, or the result.
                     type: string
                   kafkaId:
                     type: string
-                    description: Cluster id of the Kafka that is restored into.
+                    description: Id of the Kafka cluster that is being restored.
                   archiveId:
                     type: string
                     description: Id of the archive in the bucket.
                   commit:
                     type: integer
-                    description: Number of the archive's commit that has the restore point.
+                    description: Number of the archive commit that contains the restore point.
                     format: int64
                   newestCommit:
                     type: integer
@@ -4047,7 +4086,7 @@ spec:
                     description: Time of the restore point.
                   planHash:
                     type: string
-                    description: Hash of the plan, which approvals name.
+                    description: Hash of the plan, which approvals refer to.
                   approval:
                     description: The approvals that let the restore begin.
                     properties:
@@ -4061,13 +4100,13 @@ spec:
                       approvers:
                         description: Users who approved the plan.
                         items:
-                          description: Somebody who approved a plan.
+                          description: A user who approved a plan.
                           properties:
                             user:
                               description: Name of the user, as the API server authenticated them.
                               type: string
                             at:
-                              description: Time of the request, by the clock of the operator that admitted it.
+                              description: Time of the request, according to the clock of the operator that admitted it.
                               type: string
                           required:
                           - user
@@ -4075,7 +4114,7 @@ spec:
                           type: object
                         type: array
                       brokenGlass:
-                        description: Who started the replay without the needed approvals, if somebody did.
+                        description: The break-glass override, if someone started the replay without its required approvals.
                         properties:
                           user:
                             description: Name of the user, as the API server authenticated them.
@@ -4084,7 +4123,7 @@ spec:
                             description: Reason that the user gave.
                             type: string
                           at:
-                            description: Time of the request, by the clock of the operator that admitted it.
+                            description: Time of the request, according to the clock of the operator that admitted it.
                             type: string
                         required:
                         - user
@@ -4109,11 +4148,11 @@ spec:
                     format: int64
                   records:
                     type: integer
-                    description: Number of records that are restored so far, without those of Sluice's own topics.
+                    description: Number of records restored so far, excluding Sluice's own topics.
                     format: int64
                   bytes:
                     type: integer
-                    description: Bytes of record batches that are restored so far, without Sluice's own topics.
+                    description: Bytes of record batches restored so far, excluding Sluice's own topics.
                     format: int64
                   totalBytes:
                     type: integer
@@ -4132,8 +4171,8 @@ spec:
                           format: int64
                         estimated:
                           type: boolean
-                          description: True if the size comes from the archive alone, and may be far off. Such a size refuses
-                            no restore.
+                          description: True if the size is estimated from the archive alone, and may be inaccurate. An estimated
+                            size never blocks a restore.
                         tiered:
                           type: boolean
                           description: True if the topic is restored into tiered storage, so that it doesn't have to fit on
@@ -4146,7 +4185,7 @@ spec:
                     description: The sizes of the plan's 100 largest topics, the largest first.
                   bytesPerSecond:
                     type: integer
-                    description: Bytes restored in a second, over the last minute.
+                    description: Bytes restored per second, averaged over the last minute.
                     format: int64
                   secondsLeft:
                     type: integer
@@ -4156,7 +4195,7 @@ spec:
                     items:
                       type: string
                     type: array
-                    description: The holes and damaged objects that the restore waits for, as entries for `spec.restoreFrom.allowMissing`.
+                    description: The missing offsets and damaged objects that are blocking the restore, as entries for `spec.restoreFrom.allowMissing`.
                   startTime:
                     type: string
                     description: When Sluice began to create the topics.
@@ -4164,7 +4203,7 @@ spec:
                     type: string
                     description: When the restore was completed or abandoned.
                   warnings:
-                    description: How the restored cluster differs from the lost one, such as by gaps.
+                    description: Ways in which the restored cluster differs from the original cluster, such as gaps.
                     items:
                       type: string
                     type: array
@@ -4175,8 +4214,8 @@ spec:
                 description: The latest upgrade.
                 properties:
                   phase:
-                    description: '`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn''t tried again until the spec
-                      changes), `Reverted` (the spec no longer asks for it), or `Complete`.'
+                    description: '`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn''t retried until the spec changes),
+                      `Reverted` (the change was removed from the spec), or `Complete`.'
                     enum:
                     - Progressing
                     - RollingBack
@@ -4185,15 +4224,15 @@ spec:
                     - Complete
                     type: string
                   target:
-                    description: 'Goal of the upgrade, as two hashes: of the spec, and of the release of Sluice that creates
-                      the pods.'
+                    description: 'Target of the upgrade, as two hashes: one of the spec, and one of the Sluice release that
+                      creates the pods.'
                     type: string
                   what:
                     description: What the upgrade changes.
                     type: string
                   cause:
-                    description: '`Spec`: the spec has changed. `Release`: another release of Sluice creates other pods from
-                      the same spec; nodes are restarted in maintenance windows only, unless `atOnce` is true.'
+                    description: '`Spec`: the spec has changed. `Release`: another release of Sluice generates different pods
+                      from the same spec. In that case, nodes restart only in maintenance windows, unless `atOnce` is true.'
                     enum:
                     - Spec
                     - Release
@@ -4201,16 +4240,16 @@ spec:
                     default: Spec
                   atOnce:
                     default: false
-                    description: Whether somebody asked not to wait for a maintenance window.
+                    description: Whether a restart without waiting for a maintenance window was requested.
                     type: boolean
                   fromVersion:
                     type: string
-                    description: Kafka version of the nodes when the upgrade began.
+                    description: Kafka version of the nodes when the upgrade started.
                   toVersion:
                     type: string
                     description: Kafka version after the upgrade.
                   startedAt:
-                    description: When the upgrade began, or went on with a changed spec.
+                    description: When the upgrade started, or continued with a changed spec.
                     type: string
                   endedAt:
                     type: string
@@ -4225,7 +4264,7 @@ spec:
                           type: integer
                           format: int64
                         since:
-                          description: When the node's upgrade began.
+                          description: When the node's upgrade started.
                           type: string
                         ready:
                           default: false
@@ -4233,38 +4272,39 @@ spec:
                           type: boolean
                         interruptions:
                           default: 0
-                          description: How often the node has ceased to be ready since it was upgraded, or since the last
-                            soak. Evictions and lost machines don't count.
+                          description: How many times the node has become unready since it was upgraded, or since the last
+                            soak. Evictions and lost Kubernetes nodes aren't counted.
                           type: integer
                           format: int64
                         hopelessSince:
                           type: string
-                          description: Since when the node has been crashing, or unable to pull its image. Missing otherwise.
+                          description: When the node started crashing, or failing to pull its image. Not set otherwise.
                         behindSince:
                           type: string
-                          description: Since when the node has been ready without catching up with the other nodes, or making
-                            progress in that. Missing once it has caught up.
+                          description: Since when the node has been ready, but has made no progress in catching up with the
+                            other nodes. Not set once it has caught up.
                         caughtUp:
                           type: boolean
                           description: Whether the node has caught up with the other nodes since it was upgraded.
                         replicasBehind:
                           type: integer
-                          description: Number of the node's replicas that weren't in sync at `behindSince`. If it falls, the
-                            node is making progress.
+                          description: Number of the node's replicas that weren't in sync at `behindSince`. A falling number
+                            means that the node is making progress.
                           format: int64
                         wasReady:
                           type: boolean
                           description: True if the node has been ready since it was upgraded, and then became unready.
                         waitsFor:
                           type: string
-                          description: What the node is waiting for, if the upgrade isn't the cause. The upgrade isn't rolled
-                            back for that.
+                          description: What the node is waiting for, if the cause is unrelated to the upgrade. Such a wait
+                            doesn't cause a rollback.
                         waitedUntil:
                           type: string
-                          description: When the latest such wait ended. The progress deadline counts from then.
+                          description: When the node last stopped waiting for something unrelated to the upgrade. The progress
+                            deadline is measured from this time.
                         excusedCrash:
                           type: string
-                          description: When the node's container last ended for a cause other than the upgrade.
+                          description: When the node's container last exited for a reason unrelated to the upgrade.
                       required:
                       - id
                       - since
@@ -4276,7 +4316,7 @@ spec:
                     type: integer
                     format: int64
                   baseline:
-                    description: Latency and load of the nodes without the upgrade, as far as they were measured.
+                    description: Latency and load of the nodes without the upgrade, if they were measured.
                     properties:
                       latencyMillis:
                         additionalProperties:
@@ -4288,13 +4328,13 @@ spec:
                         additionalProperties:
                           type: integer
                           format: int64
-                        description: Median percentage of time that request handlers were busy, by nodes' roles.
+                        description: Median percentage of time that request handlers were busy, by node role.
                         type: object
                       gcPercent:
                         additionalProperties:
                           type: integer
                           format: int64
-                        description: Median percentage of time in garbage collections, by nodes' roles.
+                        description: Median percentage of time spent in garbage collection, by node role.
                         type: object
                     type: object
                   evidence:
@@ -4304,8 +4344,8 @@ spec:
                     type: array
                   retry:
                     type: string
-                    description: Value of the annotation `sluice.dev/upgrade-retry` when the upgrade began. Another value
-                      retries the upgrade.
+                    description: Value of the annotation `sluice.dev/upgrade-retry` when the upgrade started. Setting another
+                      value retries the upgrade.
                 required:
                 - phase
                 - target
@@ -4313,8 +4353,8 @@ spec:
                 - startedAt
                 type: object
               features:
-                description: Feature levels that can be raised after upgrades. Until they are raised, you can go back to the
-                  older version.
+                description: Feature levels that can be raised after an upgrade. Until they are raised, you can return to
+                  the older Kafka version.
                 items:
                   description: A feature level that can be raised, now that every node runs the new version.
                   properties:
@@ -4322,7 +4362,7 @@ spec:
                       description: Name of the feature.
                       type: string
                     level:
-                      description: Level that is finalized now.
+                      description: Currently finalized level.
                       type: integer
                       format: int64
                     to:
@@ -4330,8 +4370,8 @@ spec:
                       type: integer
                       format: int64
                     irreversible:
-                      description: True if the level can't be lowered again, so that no older version can run the cluster
-                        any more.
+                      description: True if the level can't be lowered again, so that older Kafka versions can no longer run
+                        the cluster.
                       type: boolean
                   required:
                   - name
@@ -4357,14 +4397,14 @@ spec:
               observedGeneration: -1
         x-kubernetes-validations:
         - rule: '!has(self.spec.nodePools) || self.metadata.name.matches(''^[a-z][a-z0-9-]*$'')'
-          message: 'metadata.name of a cluster that Sluice runs may have lower-case letters, digits and - only, and starts
-            with a letter: Services are named after it'
+          message: metadata.name of a cluster that Sluice runs must start with a letter and contain only lower-case letters,
+            digits and -, because Services are named after it
         - rule: '!has(self.spec.nodePools) || self.metadata.name.size() <= 40'
-          message: 'metadata.name of a cluster that Sluice runs can''t be longer than 40 characters: Services are named after
-            it'
+          message: metadata.name of a cluster that Sluice runs can't be longer than 40 characters, because Services are named
+            after it
         - rule: '!has(self.spec.nodePools) || self.spec.nodePools.all(p, self.metadata.name.size() + p.name.size() <= 46)'
-          message: 'metadata.name and the name of a node pool together can''t be longer than 46 characters: pods are named
-            after both; choose shorter ones'
+          message: 'metadata.name and the name of a node pool together can''t be longer than 46 characters, because pods are
+            named after both: choose shorter names'
     subresources:
       status: {}
     additionalPrinterColumns:

@@ -42,7 +42,7 @@ spec:
             description: Desired state of a topic.
             properties:
               clusterRef:
-                description: The cluster that holds the topic.
+                description: The cluster that contains the topic.
                 properties:
                   name:
                     description: Name of the MessagingCluster.
@@ -53,8 +53,8 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
@@ -62,7 +62,8 @@ spec:
                 maxLength: 249
                 minLength: 1
                 type: string
-                description: 'Name in Kafka. Default: the object''s name. Letters, digits, `.`, `_` and `-`, at most 249 characters.'
+                description: Name of the topic in Kafka. Defaults to the object's name. It can contain letters, digits, `.`,
+                  `_` and `-`, and at most 249 characters.
                 x-kubernetes-validations:
                 - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
                   message: 'topicName isn''t a name that Kafka allows: use only letters, digits and the characters "." "_"
@@ -71,25 +72,26 @@ spec:
                 maximum: 10000
                 minimum: 1
                 type: integer
-                description: Number of partitions. Can be raised, never lowered. If it isn't set, a topic that exists keeps
-                  its partitions, and a new one gets 1.
+                description: Number of partitions. It can be raised, but not lowered. If it isn't set, an existing topic keeps
+                  its partitions, and a new topic is created with 1.
                 format: int32
               allowPartitions:
                 maximum: 10000
                 minimum: 1
                 type: integer
-                description: Consent to raising `partitions` to exactly this number in a topic that was ever written to. From
-                  then on, keys go to other partitions, which breaks the order of each key across the change.
+                description: Confirms that `partitions` may be raised to exactly this number. Required if the topic was ever
+                  written to, because new records of a key may then go to a different partition, which breaks the key's order.
                 format: int32
               allowPartitionIncrease:
                 default: false
-                description: Consent to every increase of `partitions`, including an accidental one. Prefer `allowPartitions`.
+                description: Allows every increase of `partitions`, including an accidental increase. Prefer `allowPartitions`.
                 type: boolean
               replicas:
                 maximum: 32767
                 minimum: 1
                 type: integer
-                description: 'Replicas of each partition. Default: 3 for a new topic; a topic that exists keeps its number.'
+                description: Number of replicas of each partition. If it isn't set, an existing topic keeps its replicas,
+                  and a new topic is created with 3.
                 format: int32
               config:
                 additionalProperties:
@@ -100,22 +102,23 @@ spec:
                 maxProperties: 500
                 type: object
                 x-kubernetes-validations:
-                - message: 'config has an empty key: give it the name of a Kafka configuration'
+                - message: 'config contains an empty key: each key must be the name of a Kafka setting'
                   rule: '!('''' in self)'
-                - message: 'config has a key with a character that no Kafka configuration has: use only letters, digits and
-                    the characters "." "_" "-"'
+                - message: 'a key in config contains a character that is not valid in the name of a Kafka setting: use only
+                    letters, digits and the characters "." "_" "-"'
                   rule: self.all(k, k == '' || k.matches('^[a-zA-Z0-9._-]+$'))
-                - message: 'config unclean.leader.election.enable can only be false: with true, Kafka would lose acknowledged
-                    records without anybody''s decision. Remove it. To accept the loss for one partition, name the partition
-                    in spec.failover.uncleanElection of the MessagingCluster; for an external cluster, use Kafka''s own tools'
+                - message: config unclean.leader.election.enable can only be false, because with true, Kafka could lose acknowledged
+                    records without anyone approving the loss. Remove the setting. To accept the loss for one partition, list
+                    the partition in spec.failover.uncleanElection of the MessagingCluster. On an external cluster, use Kafka's
+                    own tools
                   rule: '!(''unclean.leader.election.enable'' in self) || self[''unclean.leader.election.enable''] in [''false'',
                     ''False'', ''FALSE'']'
               retention:
-                description: How long the topic keeps records. If this isn't set, `config` and the cluster's defaults decide.
+                description: How long the topic keeps records. If this isn't set, `config` and the cluster's defaults apply.
                 properties:
                   class:
-                    description: Retention class, one of `spec.retention.classes` of the MessagingCluster. `spec.config` can't
-                      set what the class sets, except `cleanup.policy`.
+                    description: Name of a retention class in `spec.retention.classes` of the MessagingCluster. `spec.config`
+                      can't contain settings that the class controls, except `cleanup.policy`.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -124,8 +127,8 @@ spec:
                       them.
                     properties:
                       groups:
-                        description: Ids in Kafka of the groups. If a group has no committed offset in a partition, all records
-                          of that partition count as unconsumed.
+                        description: Ids of the consumer groups in Kafka. If a group has no committed offset in a partition,
+                          all records of that partition count as unconsumed.
                         items:
                           maxLength: 1000
                           minLength: 1
@@ -136,22 +139,23 @@ spec:
                         x-kubernetes-list-type: set
                       atMost:
                         description: Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`.
-                          The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost` of the class.
+                          The sum of `keep` and this time becomes `retention.ms`, and must be less than `atMost` of the class.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       whileDiskBelow:
                         maxLength: 8
                         type: string
-                        description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's
-                          records that are older than `keep`, consumed or not. If this isn't set, disk usage has no effect.
+                        description: Disk usage limit, such as `80%`. When a disk with a replica of a partition reaches it,
+                          Sluice deletes the partition's records that are older than `keep`, even unconsumed records. If this
+                          isn't set, disk usage has no effect.
                         x-kubernetes-validations:
                         - rule: self.matches('^[1-9][0-9]?%$')
-                          message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
+                          message: whileDiskBelow must be a whole percentage from 1% to 99%, such as 80%
                     required:
                     - groups
                     - atMost
@@ -163,18 +167,18 @@ spec:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: 'Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka
-                  delete records at once and permanently. Repeat the key and its new value here. Needed only if the topic
-                  was ever written to. The consent applies to exactly these values, and to no later ones. With `retention.untilConsumedBy`,
-                  the keys `keep`, `groups` and `whileDiskBelow` may need consent too; the Topic''s condition says what to
-                  set. If the topic has a retention class, a consent applies to one change only: to use it again, remove it
-                  and set it again.'
+                description: Confirms values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete
+                  records immediately and permanently. Repeat the key and its new value here. Required only if the topic was
+                  ever written to. The confirmation applies to exactly these values. With `retention.untilConsumedBy`, the
+                  keys `keep`, `groups` and `whileDiskBelow` may also need confirmation, and the Topic's condition shows what
+                  to set. If the topic uses a retention class, a confirmation applies to one change only. To use it again,
+                  remove it and set it again.
                 maxProperties: 6
                 type: object
                 x-kubernetes-validations:
-                - message: 'allowShorterRetention accepts only the keys "retention.ms", "retention.bytes", "cleanup.policy",
-                    "keep", "groups" and "whileDiskBelow" (the last three are for spec.retention): other configuration needs
-                    no consent'
+                - message: allowShorterRetention accepts only the keys "retention.ms", "retention.bytes", "cleanup.policy",
+                    "keep", "groups" and "whileDiskBelow" (the last three are for spec.retention). Other settings need no
+                    confirmation
                   rule: self.all(k, k in ['cleanup.policy', 'groups', 'keep', 'retention.bytes', 'retention.ms', 'whileDiskBelow'])
               deletionPolicy:
                 description: What happens to the topic in Kafka, and to all its records, when this object is deleted.
@@ -186,22 +190,24 @@ spec:
               deletionWindow:
                 maxLength: 32
                 type: string
-                description: 'With `deletionPolicy: Delete`: time for which the topic is kept, and can be restored, after
-                  this object was deleted, such as `7d`. If its retention class has a window too, the longer window applies.'
+                description: 'With `deletionPolicy: Delete`, the time for which the topic is kept, and can be restored, after
+                  this object was deleted, such as `7d`. If the retention class also sets a deletion window, the longer window
+                  applies.'
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                  message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365 days),
-                    w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for six months'
+                  message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
+                    days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days: 183d for
+                    six months'
               allowRemovalOf:
                 maxLength: 30
                 minLength: 1
                 type: string
-                description: Consent to removing data of a topic that Sluice didn't create for this object (see `status.origin`).
-                  Set it to the topic's id (`status.topicId`). The topic may then get fewer replicas, and is deleted with
-                  the object if `deletionPolicy` is `Delete`.
+                description: Confirms that Sluice may remove data of a topic that it didn't create for this object (see `status.origin`).
+                  Set it to the topic's id (`status.topicId`). Sluice may then lower the number of replicas, and deletes the
+                  topic with the object if `deletionPolicy` is `Delete`.
               schema:
-                description: Schema of the topic's values. Replays with `spec.validation` validate values with it; the topic's
-                  own clients aren't checked.
+                description: Schema of the topic's values. Replays with `spec.validation` validate values against it. It isn't
+                  enforced for the topic's own clients.
                 properties:
                   format:
                     description: 'Format of the schema and of the values. `JSONSchema`: each value is JSON in UTF-8, and `definition`
@@ -220,7 +226,7 @@ spec:
                     minLength: 1
                     type: string
                     description: 'The current version of the schema, as a string, so that Kubernetes stores it unchanged.
-                      With `registry: Follow` it may be left out; the subject''s latest version is then the current one.'
+                      If you omit it with `registry: Follow`, the subject''s latest version is the current version.'
                   imports:
                     additionalProperties:
                       maxLength: 1000000
@@ -228,25 +234,25 @@ spec:
                       type: string
                     maxProperties: 100
                     type: object
-                    description: The files that `definition` refers to, directly or through each other. A key is the full
-                      name of an Avro type, the file in a `$ref`, or the path of a Protobuf import. Sluice fetches no file.
+                    description: The files that `definition` refers to, directly or indirectly. Each key is the full name
+                      of an Avro type, the file in a `$ref`, or the path of a Protobuf import. Sluice never downloads files.
                   message:
                     maxLength: 500
                     minLength: 1
                     type: string
-                    description: 'Protobuf: full name of the values'' message, such as `shop.Order`. Default: the first message
-                      of `definition`.'
+                    description: 'For Protobuf, the full name of the values'' message type, such as `shop.Order`. Default:
+                      the first message of `definition`.'
                   framing:
-                    description: '`Confluent`: each record names its schema as Confluent''s serializers do: in the header
-                      `__value_schema_id`, or else by a zero byte and an id of four bytes in front of the value.'
+                    description: 'Set it to `Confluent` if each record identifies its schema in the way of Confluent''s serializers:
+                      in the header `__value_schema_id`, or with a zero byte and a four-byte id before the value.'
                     enum: &id001
                     - None
                     - Confluent
                     type: string
                     default: None
                   keyFraming:
-                    description: '`Confluent`: keys have a schema id too, of the subject `<topic>-key`. An Erasure then finds
-                      a key under any id, and a replay to another registry translates the id.'
+                    description: Set it to `Confluent` if keys also carry a schema id, from the subject `<topic>-key`. An
+                      Erasure then finds a key under any id, and a replay to another registry translates the id.
                     enum: *id001
                     type: string
                   schemaId:
@@ -280,18 +286,18 @@ spec:
                             type: string
                           maxProperties: 100
                           type: object
-                          description: The files that this version refers to, by name. Protovalidate's files may be left out
-                            if `schema.imports` has them.
+                          description: The files that this version refers to, by name. Protovalidate's files can be omitted
+                            if they are in `schema.imports`.
                         message:
                           maxLength: 500
                           minLength: 1
                           type: string
-                          description: 'Protobuf: the values'' message in this version. Default: `schema.message`.'
+                          description: 'For Protobuf, the message type of the values in this version. Default: `schema.message`.'
                         id:
                           maximum: 2147483647
                           minimum: 0
                           type: integer
-                          description: The id in front of values of this version.
+                          description: The schema id that precedes values of this version.
                           format: int32
                         guid:
                           maxLength: 36
@@ -305,10 +311,10 @@ spec:
                       type: object
                     maxItems: 200
                     type: array
-                    description: 'Without a registry: the earlier versions, oldest first. Each record is read with the version
-                      that wrote it.'
+                    description: The earlier versions, oldest first, if you don't use a registry. Each record is read with
+                      the version that it was written with.
                   registry:
-                    description: Take the versions from the cluster's `schemaRegistry`. `Follow` only reads the subject. `Register`
+                    description: Read the versions from the cluster's `schemaRegistry`. `Follow` only reads the subject. `Register`
                       also registers `definition` and `imports`. Sluice never deletes a subject or a version.
                     enum:
                     - Follow
@@ -323,10 +329,10 @@ spec:
                     - rule: self.matches('^[a-zA-Z0-9._-]*[a-zA-Z0-9_-][a-zA-Z0-9._/-]*$')
                       message: subject may have only letters, digits and the characters "." "_" "-" "/"
                   compatibility:
-                    description: 'Changes of `definition` that are allowed. `Backward`: the new version reads earlier values.
-                      `Forward`: earlier versions read new values. `Full`: both. `None`: any change. Default: `Backward` with
-                      `versions` or `registry`; without these, a breaking change only gets a warning. With `registry: Register`,
-                      Sluice sets the subject''s level if this field is set.'
+                    description: 'Changes of `definition` that are allowed. `Backward`: the new version can read old records.
+                      `Forward`: earlier versions can read new records. `Full`: both. `None`: any change. Default: `Backward`
+                      with `versions` or `registry`; without these, a breaking change only causes a warning. With `registry:
+                      Register`, Sluice sets the subject''s level if this field is set.'
                     enum:
                     - Backward
                     - Forward
@@ -346,9 +352,9 @@ spec:
                     maxLength: 64
                     minLength: 1
                     type: string
-                    description: Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to
-                      the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected,
-                      or that uses a Protobuf number again, shows a hash for this field too.
+                    description: Confirms a version whose compatibility Sluice can neither prove nor disprove. Set it to the
+                      hash in the error message. The same confirmation is needed to remove or correct an earlier version,
+                      or to reuse a Protobuf field number.
                   checkFormats:
                     description: 'JSON Schema: whether the keyword `format`, such as `date-time`, is checked. Confluent''s
                       serializers don''t check it.'
@@ -359,19 +365,19 @@ spec:
                 x-kubernetes-validations:
                 - message: 'schema.schemaId needs framing: Confluent, because other values have no schema id'
                   rule: '!has(self.schemaId) || self.framing == ''Confluent'''
-                - message: 'without a schema id, a record doesn''t say which version wrote it: set framing: Confluent (for
-                    an id in front or in a header), or remove registry, schemaGuid and versions'
+                - message: 'without a schema id, Sluice can''t determine which version a record was written with: set framing:
+                    Confluent (for an id before the value or in a header), or remove registry, schemaGuid and versions'
                   rule: self.framing == 'Confluent' || !(has(self.registry) || has(self.schemaGuid) || (has(self.versions)
                     && (self.format == 'Avro' || self.versions.exists(v, has(v.id) || has(v.guid)))))
-                - message: 'set schema.definition; only registry: Follow without imports works without one'
+                - message: 'set schema.definition; it can be omitted only with registry: Follow and no imports'
                   rule: has(self.definition) || (has(self.registry) && self.registry == 'Follow' && !has(self.imports))
-                - message: 'with schema.registry, the registry has the versions and their ids: remove versions, schemaId and
-                    schemaGuid'
+                - message: 'with schema.registry, the versions and their ids come from the registry: remove versions, schemaId
+                    and schemaGuid'
                   rule: '!has(self.registry) || !(has(self.versions) || has(self.schemaId) || has(self.schemaGuid))'
                 - message: 'schema.subject has no effect without schema.registry: set registry to Follow or Register'
                   rule: '!has(self.subject) || has(self.registry)'
-                - message: 'records name their version by an id: set schemaId or schemaGuid for definition, and id or guid
-                    in each of versions'
+                - message: 'each version needs the id that its records carry: set schemaId or schemaGuid for definition, and
+                    id or guid in each of versions'
                   rule: '!has(self.versions) || self.framing != ''Confluent'' || ((has(self.schemaId) || has(self.schemaGuid))
                     && self.versions.all(v, has(v.id) || has(v.guid)))'
                 - message: 'schema.schemaGuid needs schema.versions: set versions: [] if there is no earlier version'
@@ -387,19 +393,19 @@ spec:
                 - message: 'schema.checkFormats is for format JSONSchema: remove it'
                   rule: '!has(self.checkFormats) || self.format == ''JSONSchema'''
               delivery:
-                description: The guarantee with which records are written. `AtLeastOnce` demands replication that survives
-                  the loss of a broker, and idempotent writers. `ExactlyOnce` also demands transactions. With `AtMostOnce`,
-                  a replay into the topic needs a consent. Sluice samples the log and reports writers that don't fit; brokers
-                  enforce nothing.
+                description: The topic's delivery guarantee. `AtLeastOnce` requires idempotent producers, and replication
+                  that survives the loss of a broker. `ExactlyOnce` also requires transactions. With `AtMostOnce`, a replay
+                  into the topic needs a confirmation. Sluice samples the log and reports producers that don't comply. Brokers
+                  don't enforce the guarantee.
                 enum:
                 - AtLeastOnce
                 - ExactlyOnce
                 - AtMostOnce
                 type: string
               partitioner:
-                description: 'How writers choose the partition of a key: `Murmur2` (Java''s default), `CRC32` (librdkafka''s),
-                  `FNV1a` (Sarama''s) or `Custom`. Sluice samples the log and reports writers that don''t fit. Copies with
-                  `partitioning: ByKey`, Redrives and `kubectl sluice topic produce` place keys by it.'
+                description: 'The partitioner that the topic''s producers use: `Murmur2` (Java''s default), `CRC32` (librdkafka''s
+                  default), `FNV1a` (Sarama''s default) or `Custom`. Sluice samples the log and reports producers that don''t
+                  comply. Copies with `partitioning: ByKey`, Redrives and `kubectl sluice topic produce` also use this partitioner.'
                 enum:
                 - Murmur2
                 - CRC32
@@ -415,17 +421,17 @@ spec:
                 maxItems: 32
                 minItems: 1
                 type: array
-                description: 'Regions that the topic''s data must stay within, by the names in `spec.regions` of clusters;
-                  anywhere unless set. Sluice refuses replays that would copy records out of them: to a cluster in another
-                  region or without `spec.regions`, or to a topic without the same limits.'
+                description: Regions that the topic's data must stay within, as listed in `spec.regions` of clusters. If this
+                  isn't set, there is no restriction. Sluice rejects replays that would copy records to a cluster in another
+                  region, to a cluster without `spec.regions`, or to a topic without the same restriction.
                 x-kubernetes-list-type: set
               replayPolicy:
-                description: 'Approvals that replays need if they write to this topic or copy its records elsewhere. The cluster''s
-                  policy applies as well: the stricter policy wins.'
+                description: Approvals that replays need if they write to this topic or copy its records elsewhere. If the
+                  cluster also has a replay policy, the stricter policy applies.
                 properties:
                   approvals:
                     default: 0
-                    description: How many people, other than the one who made the ReplayJob, have to approve its plan.
+                    description: Number of people, other than the creator of the ReplayJob, who must approve its plan.
                     maximum: 2
                     minimum: 0
                     type: integer
@@ -437,15 +443,16 @@ spec:
             x-kubernetes-validations:
             - message: 'topicName can''t be changed: create another Topic'
               rule: has(self.topicName) == has(oldSelf.topicName) && (!has(self.topicName) || self.topicName == oldSelf.topicName)
-            - message: 'deletionWindow has no effect, because deletionPolicy is Retain, with which the topic is never deleted:
-                set deletionPolicy: Delete, or remove deletionWindow'
+            - message: 'deletionWindow has no effect, because deletionPolicy is Retain, which never deletes the topic: set
+                deletionPolicy: Delete, or remove deletionWindow'
               rule: '!has(self.deletionWindow) || self.deletionPolicy == ''Delete'''
             - message: 'topicName can''t start with __ or sluice-: such topics are reserved for Kafka and Sluice; choose another
                 name'
               rule: '!has(self.topicName) || (!self.topicName.startsWith(''__'') && !self.topicName.startsWith(''sluice-''))'
             - fieldPath: .config
-              message: 'config min.insync.replicas is above replicas (3 unless set): no more can be in sync than there are
-                (Kafka 4 takes the smaller number, older versions refuse writes with acks=all); lower it, or raise replicas'
+              message: 'config min.insync.replicas is above replicas (default: 3), so that many replicas can never be in sync.
+                Kafka 4 uses the smaller number, and older versions reject writes with acks=all. Lower min.insync.replicas,
+                or raise replicas'
               rule: '!has(self.config) || !(''min.insync.replicas'' in self.config) || (type(self.config[''min.insync.replicas''])
                 == string && !self.config[''min.insync.replicas''].matches(''^[0-9]{1,5}([.]0)?$'')) || int(double(self.config[''min.insync.replicas'']))
                 <= (has(self.replicas) ? self.replicas : 3)'
@@ -458,7 +465,8 @@ spec:
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -469,14 +477,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -484,7 +492,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -501,10 +509,10 @@ spec:
                 x-kubernetes-list-type: map
               topicName:
                 type: string
-                description: Name in Kafka.
+                description: Name of the topic in Kafka.
               topicId:
                 type: string
-                description: Kafka's id of the topic; a recreated topic has another.
+                description: Kafka's id of the topic. The id changes if the topic is deleted and created again.
               origin:
                 description: Whether Sluice created the topic for this object (`Created`) or found it in Kafka (`Adopted`).
                   Missing if an earlier release of Sluice applied the object and didn't record this.
@@ -531,7 +539,7 @@ spec:
                 properties:
                   version:
                     type: integer
-                    description: Number in the subject, or place in `spec.schema.versions`.
+                    description: Version number in the subject, or index in `spec.schema.versions`, from 1.
                     format: int64
                   id:
                     type: integer
@@ -551,7 +559,7 @@ spec:
                     type: string
                     description: Subject in the cluster's registry.
                   registry:
-                    description: Whether the Topic registers in the subject.
+                    description: Whether this Topic registers versions in the subject.
                     enum:
                     - Follow
                     - Register
@@ -563,7 +571,7 @@ spec:
                       properties:
                         version:
                           type: integer
-                          description: Number in the subject, or place in `spec.schema.versions`.
+                          description: Version number in the subject, or index in `spec.schema.versions`, from 1.
                           format: int64
                         id:
                           type: integer
@@ -596,53 +604,53 @@ spec:
                           type: string
                         maxProperties: 100
                         type: object
-                        description: The files that this version refers to, by name. Protovalidate's files may be left out
-                          if `schema.imports` has them.
+                        description: The files that this version refers to, by name. Protovalidate's files can be omitted
+                          if they are in `schema.imports`.
                       message:
                         maxLength: 500
                         minLength: 1
                         type: string
-                        description: 'Protobuf: the values'' message in this version. Default: `schema.message`.'
+                        description: 'For Protobuf, the message type of the values in this version. Default: `schema.message`.'
                     required:
                     - definition
                     type: object
                 type: object
               verification:
-                description: The last full pass over the topic's records. A new value of the annotation `sluice.dev/verify`
-                  begins one, and so does `kubectl sluice topic verify`.
+                description: The last full scan of the topic's records. To start a scan, run `kubectl sluice topic verify`,
+                  or set the `sluice.dev/verify` annotation to a new value.
                 properties:
                   request:
                     type: string
-                    description: Value of the annotation `sluice.dev/verify` at its start.
+                    description: Value of the `sluice.dev/verify` annotation when the scan started.
                   topicId:
                     description: Kafka's id of the topic that is read.
                     type: string
                   observedGeneration:
                     type: integer
-                    description: The Topic's generation at its start.
+                    description: The Topic's generation when the scan started.
                     format: int64
                   startTime:
-                    description: When it began. Later records aren't read.
+                    description: When the scan started. Later records aren't read.
                     format: date-time
                     type: string
                   percent:
                     type: integer
-                    description: Progress; missing while it waits for its turn.
+                    description: Progress in percent. Unset while the scan is queued.
                     format: int64
                   completionTime:
                     format: date-time
                     type: string
-                    description: When it ended.
+                    description: When the scan finished.
                   result:
-                    description: Findings, once it has ended.
+                    description: Findings of the scan. Present after it has finished.
                     properties:
                       problems:
-                        description: What doesn't fit the Topic.
+                        description: Findings that contradict the Topic's spec.
                         items:
                           type: string
                         type: array
                       doubts:
-                        description: What the records leave open.
+                        description: Checks for which the records gave no clear result.
                         items:
                           type: string
                         type: array
@@ -660,10 +668,10 @@ spec:
                         items:
                           type: string
                         type: array
-                        description: 'With `schema.against: Retained`: the Archives that were searched for versions.'
+                        description: 'With `schema.against: Retained`, the Archives that were searched for schema versions.'
                       versions:
                         items:
-                          description: A version of the schema that records name.
+                          description: A version of the schema that records refer to.
                           properties:
                             id:
                               type: integer
@@ -671,13 +679,13 @@ spec:
                               format: int64
                             guid:
                               type: string
-                              description: GUID, if records name the version by that.
+                              description: GUID, if records identify the version by its GUID.
                             records:
-                              description: Its records in the topic.
+                              description: Number of records with this version in the topic.
                               type: integer
                               format: int64
                             archived:
-                              description: Its records in `archives`.
+                              description: Number of records with this version in `archives`.
                               type: integer
                               format: int64
                           required:
@@ -685,21 +693,21 @@ spec:
                           - archived
                           type: object
                         type: array
-                        description: 'With `schema.framing: Confluent`: the versions that values name.'
+                        description: 'With `schema.framing: Confluent`, the schema versions that values refer to.'
                       unframed:
                         default: 0
-                        description: 'With `schema.framing: Confluent`: values that name no version.'
+                        description: 'With `schema.framing: Confluent`, the number of values without a schema id.'
                         type: integer
                         format: int64
                       writers:
-                        description: Up to 20 writers, beginning with those that don't fit.
+                        description: Up to 20 producers. Producers that don't comply are listed first.
                         items:
                           description: A producer whose records were read.
                           properties:
                             producerId:
                               type: integer
-                              description: Producer id. Missing for all writers without idempotence together, and for those
-                                beyond the first 1,000.
+                              description: Producer id. Unset for the entry that combines all producers without idempotence,
+                                and for producers beyond the first 1,000.
                               format: int64
                             kind:
                               description: '`Plain` (without idempotence), `Idempotent` or `Transactional`.'
@@ -709,11 +717,12 @@ spec:
                               - Transactional
                               type: string
                             records:
-                              description: Number of its records.
+                              description: Number of records from this producer.
                               type: integer
                               format: int64
                             example:
-                              description: One of its records; a misplaced one if there is any.
+                              description: One of the producer's records. If any record is in the wrong partition, this is
+                                such a record.
                               properties:
                                 partition:
                                   description: Partition.
@@ -728,13 +737,13 @@ spec:
                               - offset
                               type: object
                             misplaced:
-                              description: Its records whose partition isn't the one that `spec.partitioner` chooses now.
-                                For `Custom`, or without that field, Sluice compares with `Murmur2`.
+                              description: Number of the producer's records that aren't in the partition that `spec.partitioner`
+                                currently selects. If that field is `Custom` or unset, Sluice compares with `Murmur2`.
                               type: integer
                               format: int64
                             partitioners:
-                              description: The partitioners that explain where its records are, such as `CRC32`, `Murmur2
-                                over 3 partitions` or `unknown`.
+                              description: The partitioners that match the partitions of the producer's records, such as `CRC32`,
+                                `Murmur2 over 3 partitions` or `unknown`.
                               items:
                                 type: string
                               type: array
@@ -747,7 +756,7 @@ spec:
                         type: array
                       otherWriters:
                         default: 0
-                        description: Number of further writers, at least.
+                        description: Minimum number of producers that aren't listed.
                         type: integer
                         format: int64
                       keys:
@@ -808,7 +817,7 @@ spec:
                 - startTime
                 type: object
               retention:
-                description: The retention class that the topic has in Kafka.
+                description: The retention class that is applied to the topic in Kafka.
                 properties:
                   class:
                     description: Name of the class.
@@ -832,8 +841,8 @@ spec:
                     description: '`spec.retention.untilConsumedBy` when the class was last applied.'
                     properties:
                       groups:
-                        description: Ids in Kafka of the groups. If a group has no committed offset in a partition, all records
-                          of that partition count as unconsumed.
+                        description: Ids of the consumer groups in Kafka. If a group has no committed offset in a partition,
+                          all records of that partition count as unconsumed.
                         items:
                           maxLength: 1000
                           minLength: 1
@@ -844,22 +853,23 @@ spec:
                         x-kubernetes-list-type: set
                       atMost:
                         description: Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`.
-                          The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost` of the class.
+                          The sum of `keep` and this time becomes `retention.ms`, and must be less than `atMost` of the class.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                          message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y
-                            (365 days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days:
-                            183d for six months'
+                          message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
+                            are y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months
+                            in days: 183d for six months'
                       whileDiskBelow:
                         maxLength: 8
                         type: string
-                        description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's
-                          records that are older than `keep`, consumed or not. If this isn't set, disk usage has no effect.
+                        description: Disk usage limit, such as `80%`. When a disk with a replica of a partition reaches it,
+                          Sluice deletes the partition's records that are older than `keep`, even unconsumed records. If this
+                          isn't set, disk usage has no effect.
                         x-kubernetes-validations:
                         - rule: self.matches('^[1-9][0-9]?%$')
-                          message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
+                          message: whileDiskBelow must be a whole percentage from 1% to 99%, such as 80%
                     required:
                     - groups
                     - atMost
@@ -871,42 +881,42 @@ spec:
                     additionalProperties:
                       type: string
                     type: object
-                    description: Consents to a shorter retention, in the Topic and in the class, that were set when the class
-                      was last applied. They don't apply to later changes, unless you remove them and set them again.
+                    description: Confirmations of a shorter retention, in the Topic and in the class, that were set when the
+                      class was last applied. They don't apply to later changes, unless you remove them and set them again.
                 required:
                 - class
                 - keep
                 type: object
               retentionGeneration:
                 type: integer
-                description: Generation of the spec whose `allowShorterRetention` has been applied. If the topic keeps more
-                  after that, Sluice shortens its retention only when the spec has changed. Present only without a retention
-                  class.
+                description: Generation of the spec whose `allowShorterRetention` has been applied. If the topic's retention
+                  is raised in Kafka after that, Sluice shortens it again only when the spec has changed. Present only without
+                  a retention class.
                 format: int64
               shortening:
-                description: What a shorter retention would delete, while it waits for consent.
+                description: What a shorter retention would delete. Present while the change is waiting for confirmation.
                 properties:
                   changes:
-                    description: The changes that wait for consent.
+                    description: The changes that are waiting for confirmation.
                     items:
                       type: string
                     type: array
                   records:
                     type: integer
-                    description: Highest number of records that the changes would delete now. Missing if Sluice can't count
+                    description: Maximum number of records that the changes would delete now. Unset if Sluice can't count
                       them.
                     format: int64
                   bytes:
                     type: integer
-                    description: Estimated size of these records in one replica. Missing if brokers don't report sizes.
+                    description: Estimated size of these records in one replica. Unset if the brokers don't report sizes.
                     format: int64
                   groups:
-                    description: Consumer groups whose committed offsets are before some of these records.
+                    description: Consumer groups that haven't consumed all of these records yet.
                     items:
                       type: string
                     type: array
                   replays:
-                    description: ReplayJobs that have yet to copy some of these records.
+                    description: ReplayJobs that still need to copy some of these records.
                     items:
                       type: string
                     type: array
@@ -936,7 +946,7 @@ spec:
                       type: integer
                       format: int64
                     type: array
-                    description: 'With `untilConsumedBy`: first offset of each partition that a group still needed.'
+                    description: With `untilConsumedBy`, the first offset in each partition that a group still needed.
                   dueAt:
                     format: date-time
                     type: string
@@ -949,8 +959,8 @@ spec:
                         format: date-time
                         type: string
                       records:
-                        description: Highest number of records affected. The count starts again after a day in which Sluice
-                          found none.
+                        description: Maximum number of affected records. The count is reset after a day in which Sluice found
+                          no such records.
                         type: integer
                         format: int64
                       message:
@@ -969,8 +979,8 @@ spec:
                         format: date-time
                         type: string
                       records:
-                        description: Highest number of records affected. The count starts again after a day in which Sluice
-                          found none.
+                        description: Maximum number of affected records. The count is reset after a day in which Sluice found
+                          no such records.
                         type: integer
                         format: int64
                       message:
@@ -993,7 +1003,7 @@ spec:
                     description: User who sent the request.
                     type: string
                   at:
-                    description: When the request came.
+                    description: When the request was received.
                     format: date-time
                     type: string
                 required:
@@ -1001,8 +1011,8 @@ spec:
                 - at
                 type: object
               floors:
-                description: Minimum retention times (`atLeast`) that the topic's present and former retention classes have
-                  promised. Until these times have passed, Sluice neither deletes the topic nor shortens its retention.
+                description: Minimum retention times (`atLeast`) that the topic's current and previous retention classes guarantee.
+                  Until these times have passed, Sluice doesn't delete the topic or shorten its retention.
                 items:
                   description: The `atLeast` of a retention class under which records were written.
                   properties:
@@ -1015,25 +1025,26 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                        message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                          days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                          six months'
+                        message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                          y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in
+                          days: 183d for six months'
                     keep:
                       description: '`keep` of the class.'
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                        message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                          days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                          six months'
+                        message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                          y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in
+                          days: 183d for six months'
                     earlierConsent:
                       type: string
-                      description: '`allowShorterKeep` of the class when Sluice last looked. It lowers `keep` only once.'
+                      description: '`allowShorterKeep` of the class when Sluice last checked. Each confirmation lowers `keep`
+                        only once.'
                     leftAt:
                       format: date-time
                       type: string
-                      description: When the topic left the class. `atLeast` counts from then.
+                      description: When the topic left the class. `atLeast` is measured from this time.
                   required:
                   - class
                   - atLeast
@@ -1060,7 +1071,7 @@ spec:
         - rule: '!has(oldSelf.spec.clusterRef) || self.spec.clusterRef == oldSelf.spec.clusterRef || (has(oldSelf.status)
             && has(oldSelf.status.conditions) && !has(oldSelf.status.topicName) && oldSelf.status.conditions.exists(c, c.type
             == ''Ready'' && c.reason == ''ClusterNotFound''))'
-          message: 'clusterRef can''t be changed, unless Sluice has never found the cluster: create another Topic'
+          message: 'clusterRef can''t be changed after Sluice has found the cluster: create another Topic'
           fieldPath: .spec.clusterRef
         - rule: has(self.spec.topicName) || self.metadata.name.size() <= 249
           message: 'metadata.name is longer than the 249 characters that Kafka allows for a topic: set spec.topicName'
@@ -1069,7 +1080,7 @@ spec:
             Sluice'
         - rule: '!has(self.spec.partitions) || (has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions)
             || (has(self.status) && has(self.status.partitions) ? self.spec.partitions >= self.status.partitions : !has(oldSelf.spec.partitions))'
-          message: 'partitions can''t be lowered below what the topic has, because Kafka can''t remove partitions: create
+          message: 'partitions can''t be lower than the topic''s current number, because Kafka can''t remove partitions: create
             another topic, and copy the records with a ReplayJob'
           fieldPath: .spec.partitions
     subresources:

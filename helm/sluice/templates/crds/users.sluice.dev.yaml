@@ -53,8 +53,8 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
-                    description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
-                      object's namespace in `spec.allowedNamespaces`.
+                    description: Namespace of the MessagingCluster. Defaults to this object's namespace. A cluster in another
+                      namespace must list this object's namespace in `spec.allowedNamespaces`.
                 required:
                 - name
                 type: object
@@ -66,11 +66,11 @@ spec:
                   `.`, `_` and `-`, at most 64 characters. With `authentication: External`, any name is allowed, such as `CN=shop,O=Example`.'
                 x-kubernetes-validations:
                 - rule: self.matches('^[^*\\x00-\\x1f][^\\x00-\\x1f]*$')
-                  message: 'userName begins with * (which means all users), or has a line break: name one principal'
+                  message: 'userName begins with * (which means all users), or contains a line break: specify a single principal'
               authentication:
-                description: 'How the user authenticates: a client certificate, a password (SCRAM), or a token of Kubernetes
-                  (`ServiceAccount`) or of another issuer (`OIDC`). `External`: with credentials that it already has. Sluice
-                  then manages ACLs and quotas only, creates no Secret, and leaves passwords as they are.'
+                description: 'How the user authenticates: a client certificate, a password (SCRAM), or a token from Kubernetes
+                  (`ServiceAccount`) or from another issuer (`OIDC`). Use `External` for credentials that are managed elsewhere.
+                  Sluice then manages only ACLs and quotas, creates no Secret, and doesn''t change passwords.'
                 enum:
                 - TLS
                 - SCRAM-SHA-512
@@ -80,8 +80,9 @@ spec:
                 type: string
                 default: TLS
               passwordSecretRef:
-                description: 'With `authentication: SCRAM-SHA-512`: a Secret of your own that has the password. Sluice reads
-                  it every 30 seconds, and never writes it. You need the right to read it. Default: Sluice creates a password.'
+                description: 'With `authentication: SCRAM-SHA-512`: your own Secret that contains the password. Sluice reads
+                  it every 30 seconds, and never changes it. You need permission to read the Secret. Default: Sluice generates
+                  a password.'
                 properties:
                   name:
                     description: Name of the Secret.
@@ -105,7 +106,7 @@ spec:
                 x-kubernetes-validations:
                 - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                   message: serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without
-                    that namespace
+                    a namespace prefix
               subject:
                 maxLength: 255
                 type: string
@@ -113,7 +114,7 @@ spec:
                   log in as this user.'
                 x-kubernetes-validations:
                 - rule: self.matches('^[^\\x00-\\x20]([^\\x00-\\x1f]*[^\\x00-\\x20])?$')
-                  message: subject has to be one line, without spaces at its ends
+                  message: subject has to be a single line, without leading or trailing spaces
               listener:
                 maxLength: 11
                 minLength: 1
@@ -178,8 +179,8 @@ spec:
                       - Deny
                       type: string
                     host:
-                      description: IP address of the clients that the ACL applies to; `*` is any. Kafka 4.4 and later also
-                        take a range, such as `10.0.0.0/8`.
+                      description: IP address of the clients that the ACL applies to; `*` means all clients. Kafka 4.4 and
+                        later also accept a range, such as `10.0.0.0/8`.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -188,47 +189,47 @@ spec:
                   - operations
                   type: object
                   x-kubernetes-validations:
-                  - message: name is needed for Topic, Group, TransactionalId, DelegationToken and User, and not allowed for
-                      Cluster
+                  - message: name is required for Topic, Group, TransactionalId, DelegationToken and User, and not allowed
+                      for Cluster
                     rule: 'self.resource == ''Cluster'' ? !has(self.name) : has(self.name)'
                 maxItems: 200
                 type: array
               adoptExisting:
                 default: false
-                description: 'Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that
-                  Sluice didn''t create. Its password is replaced (not with `authentication: External`), so clients with the
-                  former password can''t connect any more. Its ACLs and quotas are replaced with those of this object. Without
-                  this consent, such a User is refused (`Conflict`). If the User has been applied to one Kafka, a takeover
-                  in another also needs `adoptIn`. Sluice''s own principal can''t be taken over.'
+                description: 'Allows Sluice to take over a principal whose passwords (SCRAM), ACLs or quotas in Kafka were
+                  created outside Sluice. Its password is replaced (except with `authentication: External`), so clients with
+                  the old password can no longer connect. Its ACLs and quotas are replaced with those of this object. Without
+                  this field, such a User reports `Conflict`. If the User has been applied to one Kafka cluster, a takeover
+                  in another also requires `adoptIn`. Sluice''s own principal can''t be taken over.'
                 type: boolean
               adoptIn:
                 maxLength: 100
                 minLength: 1
                 type: string
-                description: 'Cluster id of the only Kafka in which `adoptExisting` counts (`status.clusterId` of the MessagingCluster).
-                  Default: the Kafka that the User was last applied to. Set it to take a principal over after the MessagingCluster
-                  was pointed to another Kafka.'
+                description: 'ID of the only Kafka cluster to which `adoptExisting` applies (`status.clusterId` of the MessagingCluster).
+                  Default: the cluster that the User was last applied to. Set it to take over a principal after you point
+                  the MessagingCluster to another Kafka cluster.'
               quotas:
-                description: Limits for this user.
+                description: Kafka quotas for this user.
                 properties:
                   producerByteRate:
                     minimum: 1
                     type: integer
-                    description: Bytes a second that the user may produce to a broker.
+                    description: Bytes per second that the user may produce to each broker.
                     format: int64
                   consumerByteRate:
                     minimum: 1
                     type: integer
-                    description: Bytes a second that the user may fetch from a broker.
+                    description: Bytes per second that the user may fetch from each broker.
                     format: int64
                   requestPercentage:
                     minimum: 1
                     type: integer
-                    description: Share of a broker's request threads, in per cent of one thread.
+                    description: Share of a broker's request threads, as a percentage of one thread.
                     format: int64
                 type: object
               backpressure:
-                description: Terms on which ConsumerGroups may slow this user.
+                description: Conditions under which ConsumerGroups may throttle this user.
                 properties:
                   allowedNamespaces:
                     items:
@@ -242,12 +243,12 @@ spec:
                   minBytesPerSecond:
                     minimum: 1024
                     type: integer
-                    description: Bytes a second that this User may always write to each broker, even if a ConsumerGroup has
-                      a lower `minBytesPerSecond`.
+                    description: Bytes per second that this User may always write to each broker, even if a ConsumerGroup
+                      specifies a lower `minBytesPerSecond`.
                     format: int64
                 type: object
               keys:
-                description: When the credentials are rotated. Each field replaces that of the cluster's `spec.keys.users`.
+                description: When the credentials are rotated. Each field overrides the same field in the cluster's `spec.keys.users`.
                   The cluster needs `spec.keys`.
                 properties:
                   passwordLifetime:
@@ -256,46 +257,46 @@ spec:
                     description: 'Age at which a password is replaced, such as `30d`. Default: only on request.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   certificateLifetime:
                     maxLength: 32
                     type: string
                     description: 'Age at which a client certificate is replaced, such as `30d`. Default: two thirds of a year.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   unusedFor:
                     maxLength: 32
                     type: string
-                    description: 'Time without a connection at any broker after which a former login (credentials that were
-                      replaced) stops being valid. On an external cluster, such a login stays valid until the next rotation.
-                      Default: `1d`.'
+                    description: 'After a rotation, the previous credentials become invalid once no client has been connected
+                      with them for this long. On an external cluster, they remain valid until the next rotation. Default:
+                      `1d`.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   maxOverlap:
                     maxLength: 32
                     type: string
-                    description: 'Time after its replacement at which a former login stops being valid, even if clients still
-                      use it. Default: no limit.'
+                    description: 'Maximum time for which the previous credentials remain valid after a rotation, even if clients
+                      still use them. Default: no limit.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
-                      message: 'a duration has to be numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
-                        days), w and d after whole numbers, then h, m (minutes), s and ms. Write months in days: 183d for
-                        six months'
+                      message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
+                        y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in days:
+                        183d for six months'
                   inMaintenanceWindows:
                     type: boolean
-                    description: 'Whether credentials that have reached their lifetime wait for one of the cluster''s `maintenanceWindows`.
+                    description: 'Whether rotations that are due because of a lifetime wait for one of the cluster''s `maintenanceWindows`.
                       Default: false.'
                 type: object
                 x-kubernetes-validations:
-                - message: 'passwordLifetime has to be between 10m and 3650d: clients need time to read a new password'
+                - message: passwordLifetime has to be between 10m and 3650d, because clients need time to read a new password
                   rule: '!has(self.passwordLifetime) || !self.passwordLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.passwordLifetime.contains(''y'') ? int(self.passwordLifetime.substring(0, self.passwordLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.passwordLifetime.contains(''w'') ? int(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''y'')
@@ -312,8 +313,8 @@ spec:
                     duration(self.passwordLifetime.substring((self.passwordLifetime.contains(''d'') ? self.passwordLifetime.indexOf(''d'')
                     : (self.passwordLifetime.contains(''w'') ? self.passwordLifetime.indexOf(''w'') : self.passwordLifetime.indexOf(''y'')))
                     + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: 'certificateLifetime has to be between 10m and 240d: certificates are renewed after two thirds
-                    of a year at the latest'
+                - message: certificateLifetime has to be between 10m and 240d, because certificates are renewed after two
+                    thirds of a year at the latest
                   rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.certificateLifetime.contains(''y'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.certificateLifetime.contains(''w'') ? int(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''y'')
@@ -330,8 +331,8 @@ spec:
                     * 86400000 : 0) + duration(self.certificateLifetime.substring((self.certificateLifetime.contains(''d'')
                     ? self.certificateLifetime.indexOf(''d'') : (self.certificateLifetime.contains(''w'') ? self.certificateLifetime.indexOf(''w'')
                     : self.certificateLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 20736000000)'
-                - message: 'unusedFor has to be between 10m and 3650d: a client that restarts is without a connection for
-                    a while'
+                - message: unusedFor has to be between 10m and 3650d, because a client is disconnected for a while when it
+                    restarts
                   rule: '!has(self.unusedFor) || !self.unusedFor.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.unusedFor.contains(''y'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''y'')))
                     * 31536000000 : 0) + (self.unusedFor.contains(''w'') ? int(self.unusedFor.substring(self.unusedFor.indexOf(''y'')
@@ -346,7 +347,8 @@ spec:
                     * 86400000 : 0) + duration(self.unusedFor.substring((self.unusedFor.contains(''d'') ? self.unusedFor.indexOf(''d'')
                     : (self.unusedFor.contains(''w'') ? self.unusedFor.indexOf(''w'') : self.unusedFor.indexOf(''y''))) +
                     1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: 'maxOverlap has to be between 1m and 3650d: to end logins at once, run kubectl sluice revoke user'
+                - message: maxOverlap has to be between 1m and 3650d, because clients need time to switch. To invalidate credentials
+                    immediately, run kubectl sluice revoke user
                   rule: '!has(self.maxOverlap) || !self.maxOverlap.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.maxOverlap.contains(''y'') ? int(self.maxOverlap.substring(0, self.maxOverlap.indexOf(''y'')))
                     * 31536000000 : 0) + (self.maxOverlap.contains(''w'') ? int(self.maxOverlap.substring(self.maxOverlap.indexOf(''y'')
@@ -365,13 +367,12 @@ spec:
                 maxLength: 253
                 minLength: 1
                 type: string
-                description: Name of the Secret that receives credentials and client configurations; `<name>-kafka` unless
-                  set.
+                description: 'Name of the Secret that receives credentials and client configurations. Default: `<name>-kafka`.'
               secretMountPath:
                 maxLength: 200
                 type: string
-                description: Folder at which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret also
-                  has client configurations that refer to the mounted files by path.
+                description: Directory in which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret
+                  also contains client configurations that refer to the mounted files by path.
                 x-kubernetes-validations:
                 - rule: self.matches('^(/[A-Za-z0-9._-]+)+/?$')
                   message: secretMountPath has to be an absolute path of letters, digits and the characters . _ - such as
@@ -382,34 +383,35 @@ spec:
                   type: string
                   x-kubernetes-validations:
                   - rule: self.matches('^(Deployment|StatefulSet|DaemonSet)/[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
-                    message: write Deployment/NAME, StatefulSet/NAME or DaemonSet/NAME, with the name of a workload in the
-                      User's namespace
+                    message: use the form Deployment/NAME, StatefulSet/NAME or DaemonSet/NAME, with the name of a workload
+                      in the User's namespace
                 maxItems: 50
                 type: array
-                description: Workloads of this namespace, such as `Deployment/billing`, `StatefulSet/NAME` or `DaemonSet/NAME`.
-                  Sluice restarts them one at a time when the credentials or trusted CAs in the Secret change. You need the
-                  right to patch them.
+                description: Workloads in this namespace, such as `Deployment/billing`, `StatefulSet/NAME` or `DaemonSet/NAME`.
+                  Sluice restarts them one at a time when the credentials or trusted CAs in the Secret change. You need permission
+                  to patch them.
                 x-kubernetes-list-type: set
               restartWindows:
                 items:
                   description: A recurring time in which Sluice may restart clients.
                   properties:
                     schedule:
-                      description: 'When the window opens, as in cron: minute, hour, day of month, month, day of week; such
-                        as `0 2 * * 6`.'
+                      description: When the window opens, as a cron expression (minute, hour, day of month, month, day of
+                        week), such as `0 2 * * 6`.
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^[ \\t\\n\\f\\r]*([^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]+){4}[^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]*$')
-                        message: 'schedule has to be five fields as in cron: minute, hour, day of month, month, day of week'
+                        message: 'schedule must be a cron expression with five fields: minute, hour, day of month, month,
+                          day of week'
                     durationMinutes:
-                      description: Minutes for which the window is open.
+                      description: How long the window is open, in minutes.
                       maximum: 10080
                       minimum: 1
                       type: integer
                       format: int32
                     timeZone:
-                      description: Time zone of `schedule` by its IANA name, such as `Europe/Berlin`.
+                      description: Time zone of `schedule` as an IANA name, such as `Europe/Berlin`.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -420,8 +422,8 @@ spec:
                 maxItems: 20
                 minItems: 1
                 type: array
-                description: 'Times in which the restarts of `restartOnRotation` may begin. Clients whose credentials end
-                  before the next window don''t wait. Default: any time.'
+                description: 'Time windows in which the restarts for `restartOnRotation` may start. A restart doesn''t wait
+                  if the client''s credentials become invalid before the next window. Default: any time.'
             required:
             - clusterRef
             type: object
@@ -430,37 +432,39 @@ spec:
               rule: has(self.userName) == has(oldSelf.userName) && (!has(self.userName) || self.userName == oldSelf.userName)
             - message: 'userName can''t start with sluice-: such names are reserved for Sluice; choose another name'
               rule: '!has(self.userName) || !self.userName.startsWith(''sluice-'')'
-            - message: 'userName has a character that isn''t allowed, or more than 64: use only letters, digits and the characters
-                "." "_" "-" (with authentication: External, it can be the name of any principal)'
+            - message: 'userName is longer than 64 characters, or contains a character that isn''t allowed: use only letters,
+                digits and the characters "." "_" "-" (with authentication: External, it can be the name of any principal)'
               rule: '!has(self.userName) || self.authentication == ''External'' || self.userName.matches(''^[a-zA-Z0-9._-]{1,64}$'')'
-            - message: 'with authentication: External, Sluice has no credentials to rotate: leave out spec.keys'
+            - message: 'with authentication: External, Sluice has no credentials to rotate: remove spec.keys'
               rule: '!has(self.keys) || self.authentication != ''External'''
-            - message: 'authentication: ServiceAccount and serviceAccountName need each other: set both, or leave both out'
+            - message: 'authentication: ServiceAccount and serviceAccountName have to be used together: set both or neither'
               rule: has(self.serviceAccountName) == (self.authentication == 'ServiceAccount')
-            - message: 'authentication: OIDC and spec.subject need each other: set both, or leave both out'
+            - message: 'authentication: OIDC and spec.subject have to be used together: set both or neither'
               rule: has(self.subject) == (self.authentication == 'OIDC')
-            - message: 'the issuer decides how long tokens live: leave out keys.passwordLifetime and keys.certificateLifetime'
+            - message: 'the lifetime of tokens is set by their issuer: remove keys.passwordLifetime and keys.certificateLifetime'
               rule: '!(self.authentication in [''ServiceAccount'', ''OIDC'']) || !has(self.keys) || !(has(self.keys.passwordLifetime)
                 || has(self.keys.certificateLifetime))'
-            - message: 'with authentication: External, Sluice creates no Secret: leave out restartOnRotation and secretMountPath'
+            - message: 'with authentication: External, Sluice creates no Secret: remove restartOnRotation and secretMountPath'
               rule: '!(has(self.restartOnRotation) || has(self.secretMountPath)) || self.authentication != ''External'''
-            - message: 'restartWindows has no effect without restartOnRotation: list the workloads there, or leave it out'
+            - message: 'restartWindows has no effect without restartOnRotation: list workloads in restartOnRotation, or remove
+                restartWindows'
               rule: '!has(self.restartWindows) || has(self.restartOnRotation)'
-            - message: 'passwordSecretRef needs authentication: SCRAM-SHA-512: set that, or leave passwordSecretRef out'
+            - message: 'passwordSecretRef requires authentication: SCRAM-SHA-512. Change authentication, or remove passwordSecretRef'
               rule: '!has(self.passwordSecretRef) || self.authentication == ''SCRAM-SHA-512'''
-            - message: 'Sluice never replaces the password in passwordSecretRef: leave out keys.passwordLifetime'
+            - message: 'Sluice never replaces the password in passwordSecretRef: remove keys.passwordLifetime'
               rule: '!has(self.passwordSecretRef) || !has(self.keys) || !has(self.keys.passwordLifetime)'
-            - message: 'Sluice writes the Secret in secretName, and only reads that in passwordSecretRef: name two different
-                Secrets'
+            - message: secretName and passwordSecretRef have to refer to different Secrets, because Sluice writes the first
+                and only reads the second
               rule: '!has(self.passwordSecretRef) || !has(self.secretName) || self.secretName != self.passwordSecretRef.name'
-            - message: 'adoptIn has no effect without adoptExisting: true: set both, or leave adoptIn out'
+            - message: 'adoptIn has no effect without adoptExisting: true: set both, or remove adoptIn'
               rule: '!has(self.adoptIn) || (has(self.adoptExisting) && self.adoptExisting)'
           status:
             description: Observed state of the user.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of the spec that this status belongs to; -1 until the operator has looked.
+                description: The `metadata.generation` that this status is based on. It is -1 until the operator first reconciles
+                  the object.
                 format: int64
               conditions:
                 description: Conditions, one of each type.
@@ -471,14 +475,14 @@ spec:
                       description: Name of the condition, such as `Ready`.
                       type: string
                     status:
-                      description: Whether the condition holds.
+                      description: Status of the condition.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     reason:
-                      description: Reason, as one word from a fixed set.
+                      description: Reason for the status, as one word from a fixed list.
                       type: string
                     message:
                       default: ''
@@ -486,7 +490,7 @@ spec:
                       type: string
                     observedGeneration:
                       type: integer
-                      description: Generation of the spec that this condition belongs to.
+                      description: The `metadata.generation` that this condition is based on.
                       format: int64
                     lastTransitionTime:
                       description: When `status` last changed.
@@ -506,7 +510,7 @@ spec:
                 description: Name of the principal in Kafka.
               clusterId:
                 type: string
-                description: Cluster id of the Kafka that has the principal.
+                description: ID of the Kafka cluster in which the principal exists.
               origin:
                 description: 'Whether Sluice created the principal for this object (`Created`) or found it in Kafka (`Adopted`).
                   With `authentication: External`, an adopted principal keeps its ACLs and quotas when the object is deleted.
@@ -523,10 +527,10 @@ spec:
                 type: string
                 description: When the client certificate expires. It is renewed before that.
               slowed:
-                description: The quota that limits this user's writes. Present only while ConsumerGroups slow the user.
+                description: The quota that limits this user's writes. Present only while ConsumerGroups throttle the user.
                 properties:
                   bytesPerSecond:
-                    description: Bytes a second that the user may produce to a broker.
+                    description: Bytes per second that the User may write to each broker.
                     type: integer
                     format: int64
                   ownBytesPerSecond:
@@ -537,12 +541,12 @@ spec:
                   loweredAt:
                     format: date-time
                     type: string
-                    description: When Kafka accepted the latest lowering of the quota. Missing until Kafka has accepted it.
+                    description: When Kafka accepted the latest reduction of the quota. Missing until Kafka has accepted it.
                 required:
                 - bytesPerSecond
                 type: object
               login:
-                description: The login in the Secret, if the cluster has `spec.keys`.
+                description: The current login (the credentials in the Secret), if the cluster has `spec.keys`.
                 properties:
                   name:
                     description: User name for SCRAM, or common name of the certificate.
@@ -566,7 +570,7 @@ spec:
                     description: Name of the login.
                     type: string
                   cause:
-                    description: Why the login is created.
+                    description: Why the login is being created.
                     enum:
                     - First
                     - Rotation
@@ -605,7 +609,7 @@ spec:
                       description: Last minute in which a connection with this login was seen.
                     lastClient:
                       type: string
-                      description: Address from which that connection came.
+                      description: Address of the client that was last connected with this login.
                     clients:
                       items:
                         description: A client that has used a former login.
@@ -622,11 +626,11 @@ spec:
                         - lastUsed
                         type: object
                       type: array
-                      description: 'Clients that were connected with this login within `keys.unusedFor`: the latest 20, the
-                        latest first. Missing on an external cluster.'
+                      description: Clients that were connected with this login within `keys.unusedFor`. Lists at most 20,
+                        the most recent first. Missing on an external cluster.
                     moreClients:
                       type: boolean
-                      description: True if brokers have seen more clients in that time than `clients` lists.
+                      description: True if brokers have seen more clients within `keys.unusedFor` than `clients` lists.
                     members:
                       items:
                         description: A member that was in one of a User's groups when a principal was replaced, and still
@@ -656,8 +660,8 @@ spec:
                     endsAtLatest:
                       format: date-time
                       type: string
-                      description: 'When the login stops being valid even if it is in use: after `maxOverlap`, or with its
-                        certificate.'
+                      description: 'When the login stops being valid even if it is in use: after `maxOverlap`, or when its
+                        certificate expires.'
                   required:
                   - name
                   - replacedAt
@@ -714,29 +718,29 @@ spec:
                       type: string
                     message:
                       type: string
-                      description: What the workload waits for, or what to do.
+                      description: What the workload is waiting for, or what you need to do.
                     credentials:
                       type: string
-                      description: Digest of the user name and the certificates that Sluice last saw in the Secret. No password
-                        or key goes into it.
+                      description: Digest of the user name and the certificates that Sluice last saw in the Secret. It includes
+                        no password or private key.
                     login:
                       type: string
-                      description: User name that the Secret had when the workload was last up to date.
+                      description: User name in the Secret when the workload was last up to date.
                     dueSince:
                       format: date-time
                       type: string
-                      description: When Sluice saw the change of the Secret that makes a restart necessary.
+                      description: When Sluice detected the change to the Secret that requires a restart.
                     urgent:
                       type: boolean
-                      description: True if the restart doesn't wait for the next of `spec.restartWindows`, because the pods
-                        would fail before then.
+                      description: True if the restart doesn't wait for the next window in `spec.restartWindows`, because
+                        the pods would fail before then.
                     withheld:
                       type: boolean
-                      description: True if Sluice doesn't restart the workload, because the user who revoked the credentials
-                        has no right to restart it.
+                      description: True if Sluice doesn't restart the workload, because the person who revoked the credentials
+                        isn't permitted to restart it.
                     attempts:
                       type: integer
-                      description: How often Sluice has begun the restart that is due.
+                      description: How many times Sluice has started the pending restart.
                       format: int64
                     updatedPods:
                       type: integer
@@ -745,7 +749,7 @@ spec:
                     progressAt:
                       format: date-time
                       type: string
-                      description: When the rollout began, or last replaced a pod.
+                      description: When the rollout started, or last replaced a pod.
                     restartedAt:
                       format: date-time
                       type: string
@@ -771,12 +775,12 @@ spec:
                 additionalProperties:
                   type: string
                 type: object
-                description: Annotations to rotate or revoke that were set while that wasn't possible, as without `spec.keys`
-                  in the cluster. Sluice never carries these values out.
+                description: Rotation and revocation requests (annotations) that were made while they weren't possible, for
+                  example without `spec.keys` in the cluster. Sluice never carries out these requests.
               secretRepairs:
                 type: integer
-                description: Rotations in a row that were needed because somebody else had changed or deleted the Secret.
-                  Sluice stops after three.
+                description: Number of consecutive rotations that were needed because something else had changed or deleted
+                  the Secret. Sluice stops after three.
                 format: int64
             type: object
             default:
@@ -785,7 +789,7 @@ spec:
         - rule: '!has(oldSelf.spec.clusterRef) || self.spec.clusterRef == oldSelf.spec.clusterRef || (has(oldSelf.status)
             && has(oldSelf.status.conditions) && !has(oldSelf.status.userName) && !has(oldSelf.status.origin) && !has(oldSelf.status.secretName)
             && oldSelf.status.conditions.exists(c, c.type == ''Ready'' && c.reason == ''ClusterNotFound''))'
-          message: 'clusterRef can''t be changed, unless Sluice has never found the cluster: create another User'
+          message: 'clusterRef can''t be changed after Sluice has found the cluster: create another User'
           fieldPath: .spec.clusterRef
         - rule: has(self.spec.userName) || !self.metadata.name.startsWith('sluice-')
           message: 'metadata.name can''t start with sluice- unless spec.userName is set: such names are reserved for Sluice'
