@@ -80,7 +80,8 @@ class PlannedUser(Model):
     )
     measured_bytes_per_second: int | None = Field(
         default=None,
-        description="Growth of the User's topics on the busiest broker before the User was slowed, in bytes per second. Sluice removes the limit when it has raised the limit back to this rate.",
+        description="Growth of the User's topics on the busiest broker before the User was slowed, in bytes per second. "
+        "Once the limit is back up at this rate, Sluice removes it.",
     )
     changed_at: Timestamp | None = Field(default=None, description="When Sluice last lowered or raised the limit.")
     raises: int | None = Field(

@@ -106,11 +106,15 @@ class ConsumerGroupSpec(Model):
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     backpressure: Backpressure | None = Field(
-        default=None, description="Producers that are slowed while the group is behind, or a disk is nearly full."
+        default=None, description="Slow down producers while the group is behind or a broker's disk is nearly full."
     )
     start_position: StartPosition = Field(
         default=StartPosition(),
-        description="Where the group starts in partitions without a committed offset. Sluice commits this offset while the group has no members. It does so again if offsets expire, unless `snapshots` is set. In that case, `Latest` doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset` applies instead, so set it to `earliest`.",
+        description="Where the group starts in partitions without a committed offset. Sluice commits this offset while "
+        "the group has no members. It does so again if offsets expire, unless `snapshots` is set. After an "
+        "expiry, `Latest` doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). "
+        "Partitions that are added later start at their first record. While the group has members, their "
+        "`auto.offset.reset` applies instead, so set it to `earliest`.",
     )
     snapshots: SnapshotSchedule | None = Field(
         default=None,
@@ -132,7 +136,8 @@ class ConsumerGroupSpec(Model):
     )
     type: GroupType | None = Field(
         default=None,
-        description="`Share`: a share group, whose members consume records like a queue (Kafka 4.2 or later). Default: `Consumer`, for all other groups.",
+        description="`Share`: a share group, whose members consume a topic as a queue (Kafka 4.2 or later). Default: "
+        "`Consumer`, for all other groups.",
     )
     share: Share | None = Field(default=None, description="With `type: Share`: settings of the group in Kafka.")
     dead_letters: DeadLetters | None = Field(default=None, description="The group's dead-letter topic, and its limits.")
@@ -153,11 +158,12 @@ class ConsumerGroupSpec(Model):
 class Notice(Model):
     """Something that happened to the group's positions."""
 
-    reason: str = Field(description="Reason of the Event that reported it.")
+    reason: str = Field(description="Reason of the Event that reported the problem.")
     at: Timestamp = Field(description="When Sluice last detected the problem.")
     message: str = Field(description="What happened, and what to do.")
     loss: bool = Field(
-        description="Whether the group may skip or repeat records because of it. The condition `OffsetsKept` is `False` then."
+        description="Whether the group may skip or repeat records because of the problem. If so, the `OffsetsKept` "
+        "condition is `False`."
     )
     records: int | None = Field(
         default=None,
@@ -187,7 +193,7 @@ class ConsumerGroupStatus(Status):
     )
     stuck: list[StuckPartition] = Field(
         default_factory=list,
-        description="The first 20 partitions in which members commit nothing while records arrive.",
+        description="The first 20 partitions in which the group commits no offsets although records are arriving.",
     )
     breaches: list[Breach] = Field(
         default_factory=list,
@@ -203,14 +209,16 @@ class ConsumerGroupStatus(Status):
     )
     topic_ids: dict[str, str] = Field(
         default_factory=dict,
-        description="Topics in which the group has started, with their Kafka ids. A topic that was created again has another id, and the group consumes it from its first record.",
+        description="Topics that the group has started to consume, with their Kafka ids. A recreated topic has a new id, "
+        "and the group consumes it from its first record.",
     )
     unstarted_topic_ids: dict[str, str] = Field(
         default_factory=dict, description="Kafka's ids of the topics in which the group doesn't have an offset yet."
     )
     partitions: dict[str, int] = Field(
         default_factory=dict,
-        description="Number of partitions in which the group has started, by topic. The group reads partitions that are added later from their first record, and the number grows once it has offsets for them.",
+        description="Number of partitions that the group has started to consume, by topic. A partition that is added "
+        "later is read from its first record, and is counted once the group has an offset in it.",
     )
 
 

@@ -31,7 +31,9 @@ class DeadLetters(Model):
     )
     format: DeadLetterFormat | None = Field(
         default=None,
-        description="Format of the dead letters' headers, with the same values as a ReplayJob's `redrive.format`. Sluice reads from these headers why each record failed. Default: `ShareGroup` for a share group; otherwise no reasons are read.",
+        description="Format of the dead letters' headers, with the same values as a ReplayJob's `redrive.format`. Sluice "
+        "reads each record's failure reason from these headers. Default: `ShareGroup` for a share group; for "
+        "other groups, no reasons are read.",
     )
     max_records: int | None = Field(
         default=None,

@@ -29,7 +29,9 @@ class MembershipStatus(Model):
     state: str = Field(description="Kafka's state of the group, such as `Stable` or `Empty`.")
     protocol: str = Field(description="The group's protocol: `classic`, `consumer`, `share` or `streams`.")
     count: int | None = Field(
-        default=None, description="Number of members. Present only for the protocols `classic` and `consumer`."
+        default=None,
+        description="Number of members. Present for the protocols `classic` and `consumer`, and for share groups that "
+        "have members.",
     )
     members: list[MemberStatus] = Field(default_factory=list, description="The first 100 members.")
     time: Timestamp = Field(description="When Sluice recorded this state.")
@@ -49,7 +51,7 @@ class Breach(Model):
 
     start: Timestamp = Field(description="When the lag rose above the objective.")
     end: Timestamp | None = Field(
-        default=None, description="When the lag was within the objective again. Missing while the breach lasts."
+        default=None, description="When the lag returned to within the objective. Missing while the breach lasts."
     )
     seconds: int | None = Field(
         default=None, description="Seconds above the objective, if several breaches were merged into this one."
@@ -81,4 +83,6 @@ class LagReport(Model):
     records: int | None = Field(
         default=None, description="Total lag in offsets. Missing if the lag of any partition is unknown."
     )
-    partitions: list[PartitionLag] = Field(default_factory=list, description="The 500 partitions furthest behind.")
+    partitions: list[PartitionLag] = Field(
+        default_factory=list, description="The partitions with the highest lag, up to 500."
+    )

@@ -53,10 +53,12 @@ class SnapshotsStatus(Model):
     offsets_hash: str | None = Field(default=None, description="Hash of the offsets in the newest snapshot.")
     active_at: Timestamp | None = Field(
         default=None,
-        description="A time after which the group is known to have been active: it was created, or it had members and committed. If all its offsets disappear less than `offsets.retention.minutes` after this time, they can't have expired, so someone has deleted the group.",
+        description="A time after which the group is known to have been active: it was created, or its members committed "
+        "offsets. If all its offsets disappear less than `offsets.retention.minutes` after this time, they "
+        "can't have expired, so someone has deleted the group.",
     )
     last_loss: str | None = Field(
-        default=None, description="When offsets of the group last disappeared, and what Sluice did."
+        default=None, description="When the group last lost committed offsets, and what Sluice did about it."
     )
 
 

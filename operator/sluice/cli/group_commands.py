@@ -107,14 +107,14 @@ def redrive(
         list[str] | None,
         typer.Option(
             metavar="ORIGIN[=TARGET]",
-            help="Send back the dead letters that came from ORIGIN, optionally to TARGET instead. Can be repeated."
-            " Default: the group's topics.",
+            help="Send back the dead letters that came from the topic ORIGIN. With =TARGET, send them to the "
+            "topic TARGET instead. Can be repeated. Default: the group's topics.",
         ),
     ] = None,
     accept_reordering: Annotated[
         bool,
         typer.Option(
-            "--accept-reordering", help="Accept that the records are written after newer records with the same key."
+            "--accept-reordering", help="Allow dead letters to be written after newer records that have the same key."
         ),
     ] = False,
     records_per_second: Annotated[int | None, typer.Option(min=1, help="Maximum number of records per second.")] = None,

@@ -47,9 +47,9 @@ _POLL_SECONDS: Final = 0.2
 _RECOVERY_SECONDS: Final = 1.0
 """Time to wait for a report although Ready says that the cluster is down: it may have recovered since."""
 _MAY_NOT_ASK: Final = (
-    "you need permission to patch the ConsumerGroup, because this command requests the lag from the operator through"
-    " an annotation. Alternatively, the command queries Kafka directly if you have access to a User that may describe"
-    " the group"
+    "you need permission to patch the ConsumerGroup, because this command requests the lag from the operator through "
+    "an annotation. Alternatively, the command queries Kafka directly if you have access to a User whose ACLs allow "
+    "describing the group"
 )
 _NO_CLUSTER: Final = (
     Reason.CLUSTER_NOT_FOUND,

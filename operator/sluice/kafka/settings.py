@@ -21,7 +21,8 @@ ADDRESS: Final = re.compile(r"(\[[^\[\]]+\]|[^:\[\]\s]+)(:(?P<port>[0-9]{1,5}))?
 DEFAULT_PORT: Final = 9092
 """Port that client libraries use for an address without one."""
 _REFUSAL_ADVICE: Final = (
-    "the token is not accepted; check that the brokers trust its issuer and audience, and that its identity may connect"
+    "the token is not accepted; check that the brokers trust its issuer and audience, and that its principal is "
+    "allowed to connect"
 )
 BrokerRoute = Callable[[str, int, "ConnectionSettings"], Awaitable[socket.socket]]
 """A way to a broker whose host and port can't be reached directly: a non-blocking connection, or ``OSError``.

@@ -105,9 +105,11 @@ class ClusterAdmin(RequestChannel):
             voter_directory_id=kafka_uuid(directory_id),
             listeners=[AddRaftVoterRequest.Listener(name=name, host=host, port=port)],
         )
-        response = await self.write(request, f"a vote for controller {controller}")
+        response = await self.write(request, f"adding controller {controller} to the quorum")
         if response.error_code and code_name(response.error_code) != "DUPLICATE_VOTER":
-            check_error_code(response.error_code, f"a vote for controller {controller}", response.error_message)
+            check_error_code(
+                response.error_code, f"adding controller {controller} to the quorum", response.error_message
+            )
 
     async def remove_voter(self, controller: int, directory_id: str) -> None:
         """Remove a controller from the quorum's voters; if it is the leader, the others elect a new leader.
@@ -116,9 +118,11 @@ class ClusterAdmin(RequestChannel):
             KafkaRefusedError: the voters are being changed already.
         """
         request = RemoveRaftVoterRequest(voter_id=controller, voter_directory_id=kafka_uuid(directory_id))
-        response = await self.write(request, f"the vote of controller {controller}")
+        response = await self.write(request, f"removing controller {controller} from the quorum")
         if response.error_code and code_name(response.error_code) != "VOTER_NOT_FOUND":
-            check_error_code(response.error_code, f"the vote of controller {controller}", response.error_message)
+            check_error_code(
+                response.error_code, f"removing controller {controller} from the quorum", response.error_message
+            )
 
     async def unregister_broker(self, broker: int) -> None:
         """Unregister a broker that has stopped permanently. An unknown broker is no error.

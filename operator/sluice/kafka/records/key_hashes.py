@@ -39,7 +39,7 @@ def hash_for_partitions(columns: RecordColumns, asked: Ints, partitioner: Partit
             return np.fromiter(map(zlib.crc32, keys), np.int64, len(asked))
         case Partitioner.FNV1A:  # the absolute value, where Java masks the sign
             return np.abs(_fnv1a(columns.data, begins, sizes).view(np.int32).astype(np.int64))
-    raise ValueError("Sluice doesn't know the hash of a custom partitioner")
+    raise ValueError("Sluice doesn't know which hash function a custom partitioner uses")
 
 
 def _fnv1a(data: bytes, at: Ints, sizes: Ints) -> NDArray[np.uint32]:

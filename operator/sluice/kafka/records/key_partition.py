@@ -29,7 +29,7 @@ def hash_key(key: bytes, partitioner: Partitioner) -> int:
         case Partitioner.FNV1A:  # the absolute value of a signed number, where Java masks the sign
             hashed = hash_fnv1a(key)
             return min(hashed, 2**32 - hashed)
-    raise ValueError("Sluice doesn't know the hash of a custom partitioner")
+    raise ValueError("Sluice doesn't know which hash function a custom partitioner uses")
 
 
 def hash_fnv1a(key: bytes) -> int:

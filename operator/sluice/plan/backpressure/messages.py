@@ -34,12 +34,13 @@ _WAITING: Final = {
     ),
     SlowingBenefit.NEEDLESS: (
         Reason.LAGGING,
-        f"{_BEHIND}, but only between its offset commits, so no User is slowed",
+        f"{_BEHIND} at the moment, but its lag is within the objective each time it commits offsets. The consumers "
+        "are keeping up, so no User is slowed",
     ),
     SlowingBenefit.USEFUL: (
         Reason.LAGGING,
-        f"{_BEHIND}. No User is slowed while the group is catching up. Sluice slows producers only if the lag doesn't"
-        " fall for the time in spec.backpressure.after",
+        f"{_BEHIND}. No User is slowed while the group is catching up. Sluice slows producers only if the lag stops "
+        "falling for the duration set in spec.backpressure.after",
     ),
 }
 
@@ -85,9 +86,9 @@ def warn_of_loosened_quota(
         if own_rate(user) is None and (slowed.bytes_per_second or 0) > clients[client]:
             which = "the default client id" if client is None else f"client id {client}"
             return (
-                f"The limit on User {user.name} replaces the lower quota of {format_bytes(int(clients[client]))}B that"
-                f" Kafka applies to the default user with {which}. To cap the limit, set the User's"
-                " quotas.producerByteRate"
+                f"The limit on User {user.name} replaces the lower quota of {format_bytes(int(clients[client]))}B "
+                f"that Kafka applies to the default user with {which}. To keep the User at the lower rate, set the "
+                "User's quotas.producerByteRate"
             )
     return None
 
@@ -111,7 +112,7 @@ def summarize_backpressure(
     for user in slowed:
         limit = limits[key := Key("User", user.namespace, user.name)]
         if now - (user.changed_at or now) >= STEP and (limit is None or limit > (user.bytes_per_second or 0)):
-            notes.append(f"{key} isn't limited to this rate yet: see its conditions")
+            notes.append(f"{key} isn't limited to this rate yet: check the User's conditions for the reason")
     if notes and not slowed:
         reason = Reason.CANNOT_SLOW
     return reason, ". ".join([message, *notes[:5]])
@@ -133,7 +134,7 @@ def _describe_slowing(state: BackpressureStatus, situation: PressureState, now: 
             f"{slowing}. Sluice can't measure the lag or the disks at the moment, so the limits remain unchanged until"
             f" they expire at {format_time(state.until or now)}",
         )
-    return Reason.RECOVERING, (f"recovering: {slowing} for now, and is gradually raising the limits")
+    return Reason.RECOVERING, (f"recovering: {slowing}, and is gradually raising the limits")
 
 
 def _name_replays(situation: PressureState) -> str:

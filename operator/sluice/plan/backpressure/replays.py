@@ -115,13 +115,15 @@ def warn_of_backpressure(topics: Collection[str], pace: Pace | None, groups: Seq
         for name, group in sorted(exposed.items())
         if not group.spec.is_share and (hold is None or hold.group == name)
     }
-    remedy = "keep spec.pace.recordsPerSecond below the consumers' spare capacity"
+    remedy = "keep spec.pace.recordsPerSecond below the rate that the consumers can handle on top of their usual load"
     if suggested:
         name = min(suggested, key=suggested.__getitem__)
         setting = f"{{consumerGroup: {{group: {json.dumps(name)}, lagAbove: {suggested[name]}}}}}"
         remedy = f"set spec.pace.holdWhile: {setting}"
         if _find_max_records(exposed[name]) is None:
-            remedy += ", or a lower lagAbove if the group can't read that many records within its maxSeconds"
+            remedy += (
+                ". Use a lower lagAbove if the group can't read that many records within its lagObjective.maxSeconds"
+            )
     return [
         f"{name_items('group', sorted(exposed), 'use')} backpressure, which doesn't slow producers for lag that a"
         f" replay causes. To stay within the lag objective, {remedy}"

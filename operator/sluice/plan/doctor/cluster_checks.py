@@ -131,7 +131,10 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
 def point_to_namesake(findings: Sequence[DoctorFinding], key: Key, namesake: Key) -> list[DoctorFinding]:
     """Replace the finding that cluster ``key`` is missing with a hint at ``namesake``, which its namespace uses."""
     there = f"{namesake.namespace}/{namesake.name}"
-    what = f"namespace {key.namespace} has no MessagingCluster {key.name}. Its objects use {there}"
+    what = (
+        f"namespace {key.namespace} has no MessagingCluster {key.name}. The objects in this namespace use the "
+        f"MessagingCluster {there}"
+    )
     hint = DoctorFinding(Severity.WARNING, key, "NotFound", what, "this diagnosis", f"kubectl sluice doctor {there}")
     return sort_findings(hint if (old.about, old.reason) == (key, "NotFound") else old for old in findings)
 
@@ -271,8 +274,8 @@ def _diagnose_certificates(facts: ClusterFacts, now: datetime) -> Iterator[Docto
         severity = Severity.CRITICAL if ended else Severity.WARNING
         reason = "CertificateEnded" if ended else "CertificateEnds"
         what = (
-            f"its certificate {'expired' if ended else 'expires'} on {cert.not_after:%Y-%m-%d %H:%M} UTC; it "
-            "should have been renewed long before"
+            f"its certificate {'expired' if ended else 'expires'} on {cert.not_after:%Y-%m-%d %H:%M} UTC; it should "
+            "have been renewed long before that date"
         )
         blocks = (
             "connections that use this certificate"

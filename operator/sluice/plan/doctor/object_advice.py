@@ -70,7 +70,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.ARCHIVE_BEHIND: Advice(Severity.ERROR, _NEW_POINTS, _WRITER),
     Reason.PARTITIONS_STUCK: Advice(Severity.WARNING, _NEW_POINTS, _WRITER),
     Reason.CLOCK_SKEW: Advice(
-        Severity.ERROR, "the times of restore points, and archiving if the clocks are days apart"
+        Severity.ERROR, "accurate times of restore points; if the clocks are days apart, archiving is blocked too"
     ),
     Reason.TOPICS_LEFT_OUT: Advice(Severity.WARNING, "restoring these topics after a disaster"),
     Reason.EXPIRY_DELAYED: Advice(Severity.NOTE, "deleting archived records that are older than the keep setting"),
@@ -166,7 +166,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.SCHEMA_INCOMPATIBLE: Advice(Severity.ERROR, _NEW_SCHEMA),
     Reason.SCHEMA_UNPROVEN: Advice(Severity.ERROR, _NEW_SCHEMA),
     Reason.SCHEMA_NOT_REGISTERED: Advice(Severity.WARNING, "replays that need the topic's schema"),
-    Reason.SCHEMA_UNVERSIONED: Advice(Severity.WARNING, "nothing, but replays can misread values of another version"),
+    Reason.SCHEMA_UNVERSIONED: Advice(
+        Severity.WARNING, "nothing, but replays can misread values that were written with another version of the schema"
+    ),
     Reason.REGISTRY_UNREACHABLE: Advice(Severity.WARNING, "new versions of schemas, and new replays that need them"),
     Reason.REGISTRY_REFUSED: Advice(Severity.ERROR, _NEW_SCHEMA),
     Reason.HELD: Advice(
@@ -184,7 +186,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.UNCONSUMED_AT_RISK: Advice(Severity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Severity.ERROR, "the group: it has missed records"),
     Reason.OPEN_TRANSACTION: Advice(Severity.WARNING, "consumers with read_committed, until the transaction ends"),
-    Reason.DEAD_LETTERS_DELETED: Advice(Severity.WARNING, "a Redrive of the dead letters that Kafka has deleted"),
+    Reason.DEAD_LETTERS_DELETED: Advice(
+        Severity.WARNING, "redriving these dead letters, because Kafka has deleted them"
+    ),
     Reason.TIERED_STORAGE: Advice(
         Severity.WARNING,
         "the retention class's maximum retention (atMost), because tiered storage may keep records for longer",
@@ -199,11 +203,11 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         Severity.WARNING, "the guarantee in spec.delivery: records can be written twice", _VERIFY
     ),
     Reason.WRONG_PARTITIONER: Advice(
-        Severity.WARNING, "the order of records for each key that two producers write", _VERIFY
+        Severity.WARNING, "ordering by key, if two producers send the same key to different partitions", _VERIFY
     ),
     Reason.UNKNOWN_PARTITIONER: Advice(Severity.NOTE, "the check that each key is in only one partition", _VERIFY),
     Reason.PARTITIONS_ADDED: Advice(
-        Severity.NOTE, "the order of each key's records from before and after partitions were added", _VERIFY
+        Severity.NOTE, "ordering by key, between records written before and after partitions were added", _VERIFY
     ),
     Reason.NO_EVIDENCE: Advice(Severity.NOTE, "the check of spec.delivery or spec.partitioner"),
     Reason.FUTURE_RECORDS: Advice(
@@ -221,7 +225,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.TOO_MANY_DEAD_LETTERS: Advice(Severity.WARNING, "records that the group has failed to process"),
     Reason.DEAD_LETTERS_UNKNOWN: Advice(Severity.WARNING, "the check of the group's dead-letter limits"),
     Reason.DEAD_LETTERS_DROPPED: Advice(
-        Severity.ERROR, "dead letters: Kafka keeps no record of what the group fails to process"
+        Severity.ERROR, "dead letters: records that the group fails to process aren't written to the dead-letter topic"
     ),
     Reason.UNSUPPORTED: Advice(Severity.ERROR, "the share group, or one of its settings"),
     Reason.SEARCHING: Advice(Severity.WARNING, _ERASURE, transient=True),
@@ -245,7 +249,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.PRINCIPAL_WITHOUT_USER: Advice(
         Severity.WARNING, "nothing, but the revoke command and spec.tenants have no effect on these principals"
     ),
-    Reason.PASSWORD_MISSING: Advice(Severity.ERROR, "changes to the User, and all clients of a new User"),
+    Reason.PASSWORD_MISSING: Advice(
+        Severity.ERROR, "changes to the User; if the User is new, none of its clients can connect"
+    ),
     Reason.PASSWORD_REVOKED: Advice(Severity.ERROR, "clients that use the revoked password"),
     Reason.PASSWORD_REFUSED: Advice(Severity.ERROR, "clients that connect with the User's Secret"),
     Reason.RIGHTS_DIFFER: Advice(Severity.ERROR, "the rotation of the User's password"),
@@ -424,7 +430,7 @@ def _diagnose_deletion(body: Body, key: Key, now: datetime) -> Iterator[DoctorFi
         else ""
     )
     what = f"its deletion hasn't finished; remaining finalizers: {', '.join(finalizers) or 'none'}{detail}"
-    blocks = "the deletion of its namespace, and a new object with its name"
+    blocks = "deleting its namespace, and creating a new object with the same name"
     then = format_command("kubectl -n {namespace} get {plural}.sluice.dev {name} -o yaml", key)
     yield DoctorFinding(Severity.ERROR, key, "DeletionHangs", what, blocks, then, since)
 
@@ -487,7 +493,7 @@ def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFin
     waiting = [node["name"] for node in status.get("nodes") or () if not node.get("current", True)]
     if waiting:
         what = f"nodes are waiting for a restart ({', '.join(waiting)}): {ready.get('message', '')}"
-        blocks = "changes to these nodes from a new release of Sluice"
+        blocks = "the changes that a new release of Sluice makes to these nodes"
         then = format_command("kubectl sluice upgrade roll {name} -n {namespace}", key)
         yield DoctorFinding(Severity.NOTE, key, "RestartPostponed", what, blocks, then)
     if left := status.get("features"):

@@ -257,9 +257,9 @@ def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[B
         if meta["name"] in names and class_name in at_once:
             about = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
             what = (
-                f"its volume is in a location where its pod isn't allowed to run, because StorageClass {class_name}"
-                " creates volumes before pods are scheduled. With zones or a rack, use a class with volumeBindingMode"
-                f" {_AFTER_SCHEDULING}"
+                f"its volume is in a location where its pod isn't allowed to run, because StorageClass {class_name} "
+                "creates volumes before pods are scheduled. If the cluster uses zones or racks, use a class with "
+                f"volumeBindingMode {_AFTER_SCHEDULING}"
             )
             then = f"kubectl describe storageclass {class_name}"
             since = parse_time(meta.get("creationTimestamp"))

@@ -148,7 +148,7 @@ def deleted_message(topic: str, deleted: Finding) -> str:
     """The message of a group that has lost dead letters."""
     return (
         f"up to {format_count(deleted.records, 'dead letter', 'were')} deleted from topic {topic} before a Redrive "
-        f"read them, most recently before {format_time(deleted.at)}: {deleted.message}"
+        f"read them (last detected at {format_time(deleted.at)}): {deleted.message}"
     )
 
 

@@ -82,9 +82,10 @@ def assess_budget(budget: ErrorBudget, target_percent: float) -> LagVerdict:
     for burn in BURNS:
         if min(budget.rates[burn.long], budget.rates[burn.short]) > burn.rate:
             message = (
-                f"the group is using up its error budget of {describe_budget(target_percent)} more than {burn.rate:g}"
-                f" times too fast, measured over the last {describe_duration(WINDOWS[burn.long])} and the last"
-                f" {describe_duration(WINDOWS[burn.short])}: add consumers, or find out what is slowing them down"
+                f"the group is using up its error budget of {describe_budget(target_percent)} more than {burn.rate:g} "
+                "times as fast as the budget allows, measured over both the last "
+                f"{describe_duration(WINDOWS[burn.long])} and the last {describe_duration(WINDOWS[burn.short])}: add "
+                "consumers, or find out what is slowing them down"
             )
             return LagVerdict(False, Reason.BUDGET_BURNING, message)
     if budget.left <= 0:

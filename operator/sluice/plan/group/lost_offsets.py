@@ -186,9 +186,9 @@ def describe_deleted_group(snapshot: Snapshot, active_at: datetime, retention: t
 def describe_unsaved_offsets(names: Sequence[str]) -> str:
     """The message about vanished offsets that the newest snapshot lacks."""
     return (
-        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, and its newest snapshot"
-        " doesn't contain them, so the group starts there like a new group. If the consumers should continue from a"
-        " different offset, rewind the group"
+        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, and its newest snapshot "
+        "doesn't contain them, so the group starts there as if it were a new group. If the consumers should continue "
+        "from a different offset, rewind the group"
     )
 
 
@@ -208,6 +208,6 @@ def describe_unprotected(names: Sequence[str], *, scheduled: bool) -> str:
         else "To have expired offsets restored in the future, set spec.snapshots"
     )
     return (
-        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, so the group starts there"
-        f" like a new group. {remedy}"
+        f"the group's offsets in {name_items('topic', names)} have expired or were deleted, so the group starts there "
+        f"as if it were a new group. {remedy}"
     )

@@ -154,7 +154,7 @@ def describe_recreated_topics(
 def describe_unlisted_topics(names: Sequence[str]) -> str:
     """The message about topics with offsets of the group that its ConsumerGroup doesn't name."""
     return (
-        f"the group also has offsets in {name_items('topic', names)}, outside of spec.topics. For topics that aren't"
-        " listed, Sluice doesn't measure lag or commit a start position, and it restores offsets only if the whole"
-        " group has expired. Add the topics to spec.topics, or delete these offsets"
+        f"the group also has offsets in {name_items('topic', names)}, outside of spec.topics. Sluice doesn't measure "
+        "lag or commit a start position in unlisted topics. It restores their offsets only if the whole group has "
+        "expired. Add the topics to spec.topics, or delete these offsets"
     )

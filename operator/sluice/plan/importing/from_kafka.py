@@ -87,10 +87,11 @@ class Importer:
             names = [f"{body['kind']} {name_in_kafka(body)}" for body in self.made.manifests if _is_under(prefix, body)]
             if names and tenant != self._namespace:
                 self.made.of_tenants.append(
-                    f"{join_some(names)}: the prefix {prefix!r} belongs to namespace {tenant}, whose own objects would"
-                    " report Conflict. To move a Topic or ConsumerGroup to that namespace, set metadata.namespace to"
-                    f" {tenant} and spec.clusterRef.namespace to {self._namespace}. A User can adopt an existing"
-                    f" principal only in namespace {self._namespace}, where the tenant's prefixes don't restrict it"
+                    f"{join_some(names)}: the prefix {prefix!r} belongs to namespace {tenant}. Objects with these "
+                    "names in that namespace would report Conflict. To move a Topic or ConsumerGroup to that "
+                    f"namespace, set metadata.namespace to {tenant} and spec.clusterRef.namespace to "
+                    f"{self._namespace}. A User can adopt an existing principal only in namespace {self._namespace}, "
+                    "where the tenant's prefixes don't restrict it"
                 )
 
     def _list_undeclared(self, kind: str, names: Iterable[str]) -> dict[str, str]:
@@ -142,9 +143,9 @@ class Importer:
             self._add("Topic", name, real, spec)
         if "reassignments" in self._inventory.unread and any(body["kind"] == "Topic" for body in self.made.manifests):
             self.made.notes.append(
-                "Topics: Sluice couldn't read the running reassignments, so replicas may be too high for topics whose"
-                " partitions are being moved, because it includes both old and new replicas. Check the values, or"
-                " grant Sluice's Kafka user Describe on the cluster and import again"
+                "Topics: Sluice couldn't read the running reassignments, so spec.replicas may be too high. For a "
+                "partition that is being moved, the number includes both old and new replicas. Check the values, or "
+                "grant Sluice's Kafka user Describe on the cluster and import again"
             )
 
     def _note_temporary(self, real: str, topic: TopicFacts, acls: Collection[AclBinding]) -> None:
@@ -154,8 +155,9 @@ class Importer:
             )
         if keys := find_window_settings(real, topic, acls):
             self.made.notes.append(
-                f"Topic {real}: check config {', '.join(keys)}. Write is also denied to all users, so these values may"
-                " have been set by a deletion window that this operator has no record of"
+                f"Topic {real}: check config {', '.join(keys)}. These values may have been set by a deletion window "
+                "that this operator has no record of, because the topic also has an ACL that denies Write to all "
+                "users"
             )
 
     def _config(self, real: str, topic: TopicFacts) -> dict[str, str]:
@@ -209,7 +211,8 @@ class Importer:
         for real, name in self._list_undeclared("User", users - own - {"*"} - rotated.keys()).items():
             if "ACLs" in inventory.unread:
                 self.made.left_out.append(
-                    f"User {real}: its ACLs can't be read, so a manifest without them would remove them"
+                    f"User {real}: its ACLs can't be read, and applying a manifest without them would delete them "
+                    "from Kafka"
                 )
                 continue
             self._import_user(real, name, acls[f"{_PRINCIPAL}{real}"])
@@ -256,7 +259,8 @@ class Importer:
             if more or type_ != "user" or name is None:
                 whose = " with ".join(f"{kind} {'(default)' if of is None else of}" for kind, of in quota.entity)
                 self.made.undeclared.append(
-                    f"quotas of {whose}: a User can declare only quotas of one named user, regardless of client id"
+                    f"quotas of {whose}: a User can declare only quotas that apply to one named user and aren't tied "
+                    "to a client id"
                 )
 
     # Groups
@@ -339,7 +343,10 @@ def _explain_undeclarable_setting(key: str, value: str | None, topic: TopicFacts
     if is_of_an_erasure(key, topic):
         return "an Erasure has lowered it, and this operator has no record of the previous value"
     if key == "cleanup.policy" and not value:
-        return "a RetentionHold may have emptied it, and records would never expire after the hold"
+        return (
+            "a RetentionHold may have set it to an empty value. With that value in the manifest, records would "
+            "never expire, even after the hold ends"
+        )
     # Without spec.replicas, the API server takes the default to be their number.
     replicas = topic.replicas[0] if len(topic.replicas) == 1 else min(*topic.replicas, DEFAULT_REPLICAS)
     return explain_undeclarable(key, value, replicas)

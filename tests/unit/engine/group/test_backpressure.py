@@ -122,7 +122,7 @@ async def test_a_group_that_has_caught_up_at_each_of_its_rare_commits_slows_nobo
     await run_for(world, 480)
     put_consumer(world, capacity=10_000, after="1m")
     await run_for(world, 1185)
-    assert "only between its offset commits" in world.message(BILLING, "Backpressure")
+    assert "each time it commits offsets" in world.message(BILLING, "Backpressure")
     assert world.traffic.steps == []
 
 

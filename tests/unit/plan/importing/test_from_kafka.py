@@ -154,7 +154,7 @@ def test_without_a_look_at_acls_no_user_is_written_since_it_would_remove_them() 
     assert not found.manifests
     assert found.left_out == [
         "ACLs couldn't be read: a right is missing",
-        "User shop: its ACLs can't be read, so a manifest without them would remove them",
+        "User shop: its ACLs can't be read, and applying a manifest without them would delete them from Kafka",
     ]
 
 
