@@ -66,7 +66,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
 {{- $number := trimSuffix $unit (toString .) -}}
 {{- if not (and (hasKey $units $unit) (regexMatch "^([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,3})?$" $number)) -}}
-{{- fail (printf "replays.resources has %v, which is no quantity of Kubernetes: write 500m or 2 for processors, 512Mi or 2Gi for memory" .) -}}
+{{- fail (printf "replays.resources contains %v, which isn't a valid Kubernetes quantity: use values such as 500m or 2 for CPU, and 512Mi or 2Gi for memory" .) -}}
 {{- end -}}
 {{- mulf $number (get $units $unit) -}}
 {{- end -}}
@@ -95,7 +95,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- range $own := include "sluice.environment" . | fromYamlArray -}}
 {{- range $.Values.extraEnv -}}
 {{- if eq .name $own.name -}}
-{{- fail (printf "extraEnv has %s, which the chart sets itself: remove it, and set the chart's value instead" .name) -}}
+{{- fail (printf "extraEnv contains %s, which the chart sets itself: remove it, and set the chart's value instead" .name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -211,7 +211,9 @@ class MessagingClusterSpec(Model):
         description="Listeners to which clients connect.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
-    template: PodTemplate = Field(default=PodTemplate(), description="Additions to the pod of every node.")
+    template: PodTemplate = Field(
+        default=PodTemplate(), description="Settings that are added to the pod of every Kafka node."
+    )
     network_policy: NetworkPolicy = Field(
         default=NetworkPolicy(), description="NetworkPolicies that limit who can reach the nodes."
     )
@@ -241,17 +243,17 @@ class MessagingClusterSpec(Model):
     )
     deletion_policy: DeletionPolicy = Field(
         default=DeletionPolicy.RETAIN,
-        description="What happens to volumes, credentials and the cluster id when this object is deleted, and to the "
-        "volume of a removed broker. If they are retained, a later cluster of the same name reuses them, "
-        "and has the same data, cluster id and credentials.",
+        description="Whether the volumes, credentials and cluster id are kept when this object is deleted. If they are "
+        "kept, a later cluster of the same name reuses them, with all data. The policy also applies to the "
+        "volume of a removed broker.",
     )
     replay_policy: ReplayPolicy | None = Field(
-        default=None, description="Approvals that replays on this cluster require."
+        default=None, description="Specifies how many approvals a replay on this cluster needs before it starts."
     )
     restore_from: RestoreFrom | None = Field(
         default=None,
-        description="Restores this new cluster from an Archive before anything else uses it. The restore runs only "
-        "once for each Kafka cluster, so you can leave the field in the spec.",
+        description="Restores data from an Archive into a new cluster, before anything else uses the cluster. The "
+        "restore runs only once for each Kafka cluster, so you can leave the field in the spec.",
     )
     retention: Retention | None = Field(
         default=None, description="Retention classes, which define how long topics keep records."
@@ -262,9 +264,9 @@ class MessagingClusterSpec(Model):
     keys: ClusterKeys | None = Field(
         default=None,
         description="Enables rotation of the cluster's certificates and CAs without restarts, and rotation and "
-        "revocation of Users' credentials. With `{}`, all of these are available on request. Adding the "
-        "field to a running cluster restarts each node twice. For an external cluster, only `keys.users` "
-        "can be set.",
+        "revocation of Users' credentials. Set it to `{}` to rotate and revoke on request. Adding the field "
+        "to a running cluster restarts each node twice. For an external cluster, only `keys.users` can be "
+        "set.",
     )
     regions: list[Region] | None = Field(
         default=None,
@@ -288,9 +290,9 @@ class MessagingClusterSpec(Model):
     tenants: list[Tenant] = Field(
         default_factory=list,
         max_length=500,
-        description="Namespaces whose objects may use only Kafka names with certain prefixes. Other allowed "
-        "namespaces may use any name that doesn't start with a tenant's prefix. The cluster's own "
-        "namespace may use all names.",
+        description="Tenants are namespaces whose objects may use only Kafka names with certain prefixes. Other allowed "
+        "namespaces may use any name that doesn't start with a tenant's prefix. The cluster's own namespace "
+        "may use all names.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["namespace"]},
     )
 
@@ -338,15 +340,15 @@ class MessagingClusterStatus(Status):
     brokers: int | None = Field(default=None, description="Number of brokers.")
     capabilities: list[CapabilityStatus] = Field(
         default_factory=list,
-        description="For an external cluster: which features of Sluice work with the cluster, and what the other "
-        "features would need. `kubectl sluice doctor` prints this list.",
+        description="Lists which of Sluice's features work with an external cluster, and what is missing for those that "
+        "don't. `kubectl sluice doctor` prints this list.",
     )
     nodes: list[NodeStatus] = Field(default_factory=list, description="Kafka nodes that Sluice runs.")
     listeners: list[ListenerStatus] = Field(default_factory=list, description="Addresses of the listeners.")
     storage: list[BrokerStorage] = Field(
         default_factory=list,
-        description="Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when the "
-        "disk has enough free space again.",
+        description="Usage of the brokers' disks. Sluice updates this field when a disk becomes nearly full, and when "
+        "the disk has enough free space again.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
     stray_folders: list[BrokerStrayFolders] = Field(
@@ -358,17 +360,22 @@ class MessagingClusterStatus(Status):
     unclean_elections: list[UncleanElectionRecord] = Field(
         default_factory=list, description="Unclean elections that were allowed, and their results."
     )
-    ca_secret_name: str | None = Field(default=None, description="Secret whose `ca.crt` clients trust.")
+    ca_secret_name: str | None = Field(
+        default=None, description="Secret with the CA certificate (`ca.crt`) that clients must trust."
+    )
     logins: bool | None = Field(
         default=None,
-        description="True once all nodes support logins (several names and credentials for one User), so that Users' credentials can be rotated and revoked (`spec.keys`). It never becomes false again.",
+        description="True once all nodes support several sets of credentials (logins) for one User. Rotating and "
+        "revoking credentials (`spec.keys`) requires this support. Once true, the field remains true.",
     )
     keys: KeysStatus | None = Field(
         default=None,
         description="Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).",
     )
-    restore: RestoreStatus | None = Field(default=None, description="The restore from an archive (`spec.restoreFrom`).")
-    upgrade: UpgradeStatus | None = Field(default=None, description="The latest upgrade.")
+    restore: RestoreStatus | None = Field(
+        default=None, description="Status of the restore from an archive (`spec.restoreFrom`)."
+    )
+    upgrade: UpgradeStatus | None = Field(default=None, description="Status of the latest upgrade.")
     features: list[FeatureChange] = Field(
         default_factory=list,
         description="Feature levels that can be raised after an upgrade. Until they are raised, you can return to the "

@@ -86,7 +86,7 @@ class Volume(Passed):
         ),
     )
 
-    name: str = Field(min_length=1, max_length=63, description="Name of the volume, for `volumeMounts`.")
+    name: str = Field(min_length=1, max_length=63, description="Name by which `volumeMounts` refers to the volume.")
     config_map: FreeForm | None = Field(default=None, description="Files from a ConfigMap.")
     secret: FreeForm | None = Field(default=None, description="Files from a Secret.")
     projected: FreeForm | None = Field(
@@ -123,10 +123,12 @@ class VolumeMount(Passed):
     mount_path: str = Field(
         min_length=1,
         max_length=1024,
-        description="Path in the container.",
+        description="Path in the container at which the volume is mounted.",
     )
     sub_path: str | None = Field(default=None, description="Path in the volume to mount instead of its root.")
-    sub_path_expr: str | None = Field(default=None, description="Path in the volume, with variables: `$(POD_NAME)`.")
+    sub_path_expr: str | None = Field(
+        default=None, description="Like `subPath`, but can contain variables such as `$(POD_NAME)`."
+    )
     read_only: bool | None = Field(default=None, description="Whether the volume is mounted read-only.")
     recursive_read_only: str | None = Field(
         default=None, description="Whether volumes that are mounted below this path are read-only, too."
@@ -172,7 +174,7 @@ class ContainerPort(Passed):
         ),
     )
 
-    container_port: int = Field(ge=1, le=65535, description="Number of the port.")
+    container_port: int = Field(ge=1, le=65535, description="Port number.")
     name: str | None = Field(default=None, min_length=1, max_length=15, description="Name of the port.")
     protocol: str | None = Field(default=None, description="`TCP` (the default), `UDP` or `SCTP`.")
 

@@ -22,7 +22,7 @@ class UncleanElection(Model):
     """
 
     topic: _TopicName = Field(description="The topic.")
-    partition: int = Field(ge=0, description="The partition, which has no leader.")
+    partition: int = Field(ge=0, description="Number of the partition that has no leader.")
     reason: str = Field(
         min_length=1,
         max_length=500,
@@ -80,9 +80,9 @@ class Failover(Model):
     unclean_election: list[UncleanElection] = Field(
         default_factory=list,
         max_length=100,
-        description="Confirmations of unclean leader elections. Each entry allows one election, for one partition, of "
-        "a leader that is missing acknowledged records. Without an entry, Sluice never starts an unclean "
-        "election.",
+        description="Confirmations of unclean leader elections. Each entry allows a single election in one partition, "
+        "even though the new leader is missing acknowledged records. Without an entry, Sluice never starts "
+        "an unclean election.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic", "partition"]},
     )
 
@@ -100,7 +100,7 @@ class UncleanElectionRecord(Model):
     partition: int = Field(description="The partition.")
     leader_epoch: int = Field(description="Leader epoch in which the partition had no leader.")
     reason: str = Field(description="Reason that was given for allowing the election.")
-    abandoned: list[int] = Field(default_factory=list, description="Brokers whose return Sluice didn't wait for.")
+    abandoned: list[int] = Field(default_factory=list, description="Unavailable brokers that Sluice didn't wait for.")
     allowed_at: str = Field(description="When Sluice recorded the confirmation, before it started the election.")
     leader: int | None = Field(
         default=None, description="The broker that became leader. Not set until a leader is elected."

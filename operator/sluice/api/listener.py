@@ -156,7 +156,8 @@ class Listener(Model):
                 cel("self != 9404", "port 9404 is reserved for the metrics of Kafka nodes: choose another port")
             ]
         },
-        description="Port in the pods. 9090 and 9091 are reserved for Sluice, and 9404 for the nodes' metrics.",
+        description="Port on which the broker pods listen. 9090 and 9091 are reserved for Sluice, and 9404 for the "
+        "nodes' metrics.",
     )
     type: ListenerType = Field(
         default=ListenerType.CLUSTER_IP,
@@ -172,7 +173,7 @@ class Listener(Model):
         description="How clients authenticate: with a certificate (mTLS), a password (SCRAM over TLS), or a token "
         "from Kubernetes (`ServiceAccount`) or another issuer (`OIDC`). Tokens require `spec.keys`.",
     )
-    oidc: Oidc | None = Field(default=None, description="With OIDC: the issuer of the tokens.")
+    oidc: Oidc | None = Field(default=None, description="The issuer of the tokens, if `authentication` is `OIDC`.")
     advertised_host: str | None = Field(
         default=None,
         min_length=1,
@@ -190,7 +191,8 @@ class Listener(Model):
                 )
             ]
         },
-        description="With NodePort: fixed ports, by node id or `bootstrap`. Brokers that don't exist yet can be listed, too. Kubernetes chooses all other ports.",
+        description="Fixed ports for a `NodePort` listener. Each key is a node id or `bootstrap`. Brokers that don't "
+        "exist yet can be listed, too. Kubernetes chooses all other ports.",
     )
     annotations: dict[str, str] = Field(
         default_factory=dict,
@@ -201,12 +203,12 @@ class Listener(Model):
         default=None,
         min_length=1,
         max_length=253,
-        description="With LoadBalancer: which implementation creates the load balancers, if the cluster has several.",
+        description="Load balancer implementation for a `LoadBalancer` listener, if the Kubernetes cluster has several.",
     )
     external_traffic_policy: ExternalTrafficPolicy | None = Field(
         default=None,
-        description="With LoadBalancer: `Local` sends traffic only to the Kubernetes node that runs the broker, and "
-        "preserves clients' IP addresses. The Kubernetes default is `Cluster`.",
+        description="Traffic policy of a `LoadBalancer` listener. `Local` sends traffic only to the Kubernetes node that "
+        "runs the broker, and preserves clients' IP addresses. The Kubernetes default is `Cluster`.",
     )
     load_balancer_source_ranges: list[
         Annotated[
@@ -221,12 +223,14 @@ class Listener(Model):
         default_factory=list,
         max_length=100,
         json_schema_extra={"x-kubernetes-list-type": "set"},
-        description="With LoadBalancer: networks that may connect, if the load balancer supports this. If the list is "
-        "empty, any network may connect.",
+        description="Networks that may connect to a `LoadBalancer` listener, if the load balancer supports this "
+        "restriction. If the list is empty, any network may connect.",
     )
-    tls_route: TlsRoute | None = Field(default=None, description="With TLSRoute: the Gateway and the host names.")
+    tls_route: TlsRoute | None = Field(
+        default=None, description="The Gateway and the host names of a `TLSRoute` listener."
+    )
     certificate: ListenerCertificate | None = Field(
         default=None,
-        description="A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`. Setting "
-        "or renewing the certificate restarts no nodes.",
+        description="A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`. Setting or "
+        "renewing the certificate doesn't restart any nodes.",
     )

@@ -48,7 +48,8 @@ class Storage(Model):
                 cel("!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))", "size has to be above zero"),
             ],
         },
-        description="Minimum size, as a Kubernetes quantity. Can be raised if the storage class allows it, but not lowered.",
+        description="Minimum size of each volume, such as `100Gi`. You can raise it if the storage class allows "
+        "expansion, but you can't lower it.",
     )
     storage_class_name: str | None = Field(
         default=None,
@@ -59,7 +60,7 @@ class Storage(Model):
     encryption: Encryption | None = Field(
         default=None,
         description="With `Required`, Sluice creates volumes only with a storage class that is known to encrypt them, "
-        "and reports volumes that aren't known to be encrypted. Setting this field restarts no nodes.",
+        "and reports volumes that aren't known to be encrypted. Setting this field doesn't restart any nodes.",
     )
 
 
@@ -114,11 +115,11 @@ class NodePool(Model):
     roles: list[Role] = Field(
         min_length=1,
         max_length=2,
-        description="`controller`, `broker` or both.",
+        description="Roles of the nodes: `controller`, `broker` or both.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     replicas: int = Field(ge=1, le=100, description="Number of nodes.")
-    storage: Storage = Field(description="Each node's volume.")
+    storage: Storage = Field(description="Settings for each node's volume.")
     zones: list[Zone] | None = Field(
         default=None,
         min_length=1,
@@ -141,7 +142,7 @@ class NodePool(Model):
     resources: ResourceRequirements | None = Field(
         default=None, description="Requests and limits of the Kafka container."
     )
-    jvm: Jvm = Field(default=Jvm(), description="The Java virtual machine.")
+    jvm: Jvm = Field(default=Jvm(), description="Settings of the Java virtual machine.")
     template: PodTemplate | None = Field(default=None, description="Replaces `spec.template` for this pool.")
     termination_grace_period_seconds: int | None = Field(
         default=None,

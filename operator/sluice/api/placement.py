@@ -33,9 +33,9 @@ class Rebalance(Model):
         default=50 * 1024 * 1024,
         ge=1024,
         le=1024**4,
-        description="Maximum bytes per second that each broker sends, and receives, for replicas that are moved or "
-        "added. You can change it during a move. It must exceed the rate at which producers write to the "
-        "moving partitions, or the move never finishes.",
+        description="Maximum rate at which each broker copies replicas that are moved or added, in bytes per second in "
+        "each direction. You can change it during a move. It must exceed the rate at which producers write "
+        "to the moving partitions, or the move never finishes.",
     )
     disk_limit_percent: int | None = Field(
         default=None,

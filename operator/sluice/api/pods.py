@@ -43,12 +43,13 @@ class CommonPodTemplate(Model):
     tolerations: list[Toleration] = Field(default_factory=list, description="Tolerations.")
     affinity: FreeForm | None = Field(
         default=None,
-        description="Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes "
-        "nodes.",
+        description="Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a different "
+        "Kubernetes node.",
     )
     topology_spread_constraints: list[TopologySpreadConstraint] = Field(
         default_factory=list,
-        description="Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers different zones.",
+        description="Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to spread "
+        "the pods over zones.",
     )
     image_pull_secrets: list[str] = Field(default_factory=list, description="Names of Secrets for pulling the image.")
     priority_class_name: str | None = Field(default=None, description="Priority class.")
@@ -118,7 +119,7 @@ class PodTemplate(CommonPodTemplate):
     env: list[EnvVar] = Field(
         default_factory=list,
         max_length=MAX_VARIABLES,
-        description="Environment variables of Kafka's container. `jvm.options` may refer to them: `$(NAME)`.",
+        description="Environment variables of Kafka's container. `jvm.options` may refer to them as `$(NAME)`.",
         json_schema_extra={
             **list_map_keys("name"),
             "x-kubernetes-validations": [
@@ -146,8 +147,8 @@ class PodTemplate(CommonPodTemplate):
     sidecars: list[Container] = Field(
         default_factory=list,
         max_length=MAX_CONTAINERS,
-        description="Containers that run alongside Kafka. Kafka serves clients, and Sluice restarts nodes, even if "
-        "these containers aren't running.",
+        description="Containers that run alongside Kafka. A sidecar that isn't running doesn't prevent Kafka from "
+        "serving clients, and doesn't block rolling restarts.",
         json_schema_extra=list_map_keys("name"),
     )
     init_containers: list[Container] = Field(

@@ -82,6 +82,6 @@ class Restart(Model):
         "isn't permitted to restart it.",
     )
     attempts: int | None = Field(default=None, description="How many times Sluice has started the pending restart.")
-    updated_pods: int | None = Field(default=None, description="Pods that the rollout has replaced.")
+    updated_pods: int | None = Field(default=None, description="Number of pods that the rollout has replaced.")
     progress_at: Timestamp | None = Field(default=None, description="When the rollout started, or last replaced a pod.")
     restarted_at: Timestamp | None = Field(default=None, description="When the last restart was rolled out.")

@@ -46,4 +46,6 @@ class BrokerStrayFolders(Model):
         default=None, description="Number of stray folders at the last check. Not set if Sluice hasn't seen any."
     )
     size: str | None = Field(default=None, description="Size of the records in these folders.")
-    message: str = Field(description="Why the folders still exist, or why Sluice can't see them.")
+    message: str = Field(
+        description="Why the stray folders haven't been deleted, or why Sluice can't check the disk for them."
+    )

@@ -14,7 +14,7 @@ RETRY_ANNOTATION = f"{GROUP}/upgrade-retry"
 FINALIZE_ANNOTATION = f"{GROUP}/upgrade-finalize"
 """A new token in it raises the feature levels that upgrades have left."""
 
-_SOAK = "Seconds for which upgraded nodes are observed after they are ready"
+_SOAK = "How many seconds Sluice observes upgraded nodes after they become ready"
 
 
 class Step(Model):
@@ -34,7 +34,9 @@ class Step(Model):
         le=100,
         description="Percentage of all brokers, rounded up; at least one broker is upgraded.",
     )
-    soak_seconds: int = Field(default=60, ge=0, le=604_800, description=f"{_SOAK}. 0: no pause and no analysis.")
+    soak_seconds: int = Field(
+        default=60, ge=0, le=604_800, description=f"{_SOAK}. Set 0 to skip the pause and the analysis."
+    )
 
 
 class Canary(Model):
@@ -45,7 +47,7 @@ class Canary(Model):
         ge=0,
         le=604_800,
         description=f"{_SOAK}. This applies to the first node, and also to the first broker if the first node isn't a "
-        "broker. 0: no pause and no analysis.",
+        "broker. Set 0 to skip the pause and the analysis.",
     )
     steps: list[Step] = Field(
         default_factory=list,
@@ -65,12 +67,16 @@ class Finalize(StrEnum):
 class Upgrade(Model):
     """Strategy for upgrading nodes to another version, image or configuration."""
 
-    canary: Canary = Field(default=Canary(), description="The first nodes, and the steps after them.")
+    canary: Canary = Field(
+        default=Canary(),
+        description="How the first nodes (the canaries) are observed, and in which steps the other brokers follow.",
+    )
     soak_seconds: int = Field(
         default=60,
         ge=0,
         le=604_800,
-        description=f"{_SOAK}. This is the last soak, after all nodes are upgraded. 0: no pause and no analysis.",
+        description=f"{_SOAK}. This final observation period (soak) starts when all nodes are upgraded. Set 0 to skip the "
+        "pause and the analysis.",
     )
     progress_deadline_seconds: int = Field(
         default=600,
@@ -128,8 +134,8 @@ class UpgradedNode(Model):
     )
     behind_since: str | None = Field(
         default=None,
-        description="Since when the node has been ready, but has made no progress in catching up with the other "
-        "nodes. Not set once it has caught up.",
+        description="Start of the period in which the node, although ready, has made no progress in catching up with the "
+        "other nodes. Not set once it has caught up.",
     )
     caught_up: bool | None = Field(
         default=None, description="Whether the node has caught up with the other nodes since it was upgraded."
@@ -201,7 +207,7 @@ class UpgradeStatus(Model):
         "the same spec. In that case, nodes restart only in maintenance windows, unless `atOnce` is true.",
     )
     at_once: bool = Field(
-        default=False, description="Whether a restart without waiting for a maintenance window was requested."
+        default=False, description="True if you requested that nodes restart without waiting for a maintenance window."
     )
     from_version: str | None = Field(default=None, description="Kafka version of the nodes when the upgrade started.")
     to_version: str | None = Field(default=None, description="Kafka version after the upgrade.")
@@ -212,10 +218,10 @@ class UpgradeStatus(Model):
         description="Upgraded nodes that haven't been rolled back, in the order of their upgrade.",
     )
     soaked: int = Field(
-        default=0, description="Number of nodes that were upgraded when the latest soak ended successfully."
+        default=0, description="Number of upgraded nodes at the end of the last successful observation period (soak)."
     )
     baseline: UpgradeBaseline | None = Field(
-        default=None, description="Latency and load of the nodes without the upgrade, if they were measured."
+        default=None, description="Latency and load measured on nodes that weren't upgraded yet, if available."
     )
     evidence: list[str] = Field(default_factory=list, description="Why the upgrade was rolled back.")
     retry: str | None = Field(

@@ -28,20 +28,22 @@ class LoadLimits(Model):
         le=100,
         description="Minimum percentage of time that the request handlers of an upgraded node must be idle, as in "
         "Kafka's `RequestHandlerAvgIdlePercent`. A node also passes if it performs about as well as the "
-        "nodes without the upgrade.",
+        "nodes that aren't upgraded yet.",
     )
     max_gc_percent: int = Field(
         default=20,
         ge=0,
         le=100,
         description="Maximum percentage of time that an upgraded node may spend in garbage collection. A node also "
-        "passes if it performs about as well as the nodes without the upgrade.",
+        "passes if it performs about as well as the nodes that aren't upgraded yet.",
     )
     max_percent_of_others: int = Field(
         default=300,
         ge=100,
         le=1_000_000,
-        description="Limit for the busy time of an upgraded node's request handlers, and for its time in garbage collections. The limit is a percentage of the median of the nodes that have the same roles and aren't upgraded. It applies to request handlers only if they are busy for more than half of the time, and to garbage collections only if they take more than 5 % of the time.",
+        description="Maximum load of an upgraded node, as a percentage of the median load of nodes with the same roles "
+        "that aren't upgraded yet. Sluice compares the busy time of the request handlers if they are busy "
+        "more than half of the time. It compares the time spent in garbage collection if that exceeds 5 %.",
     )
 
 
@@ -96,13 +98,13 @@ class Prometheus(Model):
         default=10,
         ge=1,
         le=3600,
-        description="Seconds between two runs of each query in a soak. Three acceptable results are required, so a "
-        "soak lasts at least two intervals.",
+        description="Seconds between two runs of each query during an observation period (soak). Three acceptable "
+        "results are required, so a soak lasts at least two intervals.",
     )
     queries: list[Query] = Field(
         min_length=1,
         max_length=20,
-        description="The queries.",
+        description="PromQL queries that an upgrade must pass.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
 
@@ -114,8 +116,9 @@ class Analysis(Model):
         default=2,
         ge=0,
         le=10_000,
-        description="Number of failures that a soak tolerates. Failures are counted separately for the probe through "
-        "each upgraded broker, and for each query. A query fails if its result is outside its limits.",
+        description="Number of failures that are tolerated in each observation period (soak). Failures are counted "
+        "separately for the probe through each upgraded broker, and for each query. A query fails if its "
+        "result is outside its limits.",
     )
     max_restarts: int = Field(
         default=0, ge=0, le=1000, description="Number of container restarts that are tolerated on an upgraded node."

@@ -81,7 +81,7 @@ async def test_a_version_goes_to_one_follower_first_and_to_the_others_when_that_
     assert await images(world) == {"0": "4.3.1", "1": "4.4.0", "2": "4.3.1"}, "0 is the active controller"
     ready = await ready_condition(world)
     assert ready["reason"] == "UpgradePaused", "what isn't measured is no success"
-    assert "has measured broker 0, 1, 2 fewer than 3 times" in ready["message"]
+    assert "has measured brokers 0, 1, 2 fewer than 3 times" in ready["message"]
     assert (await world.body(world.cluster))["status"]["version"] == "4.3.1"
     assert [node["id"] for node in (await upgrade(world))["nodes"]] == [1]
 

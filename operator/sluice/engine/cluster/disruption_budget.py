@@ -66,7 +66,11 @@ async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> N
     try:
         state = await read_kafka_state(await context.clusters.admin_of(cluster.key))
     except (KafkaError, ClusterNotReadyError) as error:
-        _LOG.info("%s: the PodDisruptionBudget isn't relaxed, because Sluice can't query Kafka: %s", cluster.key, error)
+        _LOG.info(
+            "%s: not allowing more evictions in the PodDisruptionBudget, because Sluice can't query Kafka: %s",
+            cluster.key,
+            error,
+        )
     away = {node.id: node.away_since for node in cluster.status.nodes if node.away_since is not None}
     nodes = mark_idle_nodes(objects, view, state, away, now).nodes
     if (looser := await restrict_evictions(objects, nodes, state)) is not None:

@@ -63,7 +63,9 @@ _OWN_TOPICS: Final = (
     (CapabilityTrial.CREATE_JOURNAL, audit.TOPIC, audit.CONFIG),
     (CapabilityTrial.CREATE_SNAPSHOTS, group_snapshots.TOPIC, group_snapshots.CONFIG),
 )
-_NO_PROBE: Final = f"Sluice tests settings on the probe's topic {PROBE_TOPIC}, but can't find that topic"
+_NO_PROBE: Final = (
+    f"Sluice can't test topic settings, because it can't find the topic {PROBE_TOPIC} that it uses for these tests"
+)
 SLOWED_USERS_SECONDS: Final = 2.0
 _LONGEST_DELAY: Final = timedelta(seconds=30)
 """Kafka may be gone for ever. Users that are still slowed afterwards say how to end that."""

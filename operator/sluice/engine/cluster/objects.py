@@ -50,8 +50,8 @@ def _explain_refusals(body: Mapping[str, Any]) -> Iterator[None]:
             raise
         raise UserError(
             Reason.INVALID_SPEC,
-            f"Kubernetes forbids the {body['kind']} {body['metadata']['name']}, which Sluice generated from the spec. "
-            f"Change the spec, or the policy, quota or permission that causes this error: {error}",
+            f"Kubernetes denied the request for the {body['kind']} {body['metadata']['name']}, which Sluice generated "
+            f"from the spec. Change the spec, or the policy, quota or permission that causes this error: {error}",
         ) from error
 
 

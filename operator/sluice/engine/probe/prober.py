@@ -210,7 +210,7 @@ class Prober:
             await self._run_round(probe)
         except NotLeaderError:
             # Another replica probes now, or will; if it is us again, the next round tells.
-            logger.debug("probe of %s: this replica may not act", probe.key)
+            logger.debug("probe of %s: skipped, because this operator replica isn't the leader", probe.key)
         except Exception as error:  # a probe that ended would look like a cluster that has none
             self._metrics.errors.labels(probe.key.namespace, probe.key.name, NO_BROKER, INTERNAL).inc()
             if INTERNAL not in probe.failing:

@@ -254,7 +254,7 @@ def list_replication_refusals(config: Mapping[str, str], brokers: int) -> Iterat
         elif int(settings.get(in_sync_key, "1")) > copies:
             yield (
                 f"spec.config sets {in_sync_key} to {settings[in_sync_key]}, but {copies_key} is only {copies}, so "
-                "that many replicas can never be in sync: lower the first setting, or raise the second"
+                f"there are too few replicas to reach that minimum: lower {in_sync_key}, or raise {copies_key}"
             )
 
 

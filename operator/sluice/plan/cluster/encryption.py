@@ -115,7 +115,9 @@ def assess_pool_encryption(pool: NodePool, classes: Sequence[Body] | None, claim
         return EncryptionVerdict(name, None, of_volumes)
     good = sorted(name for name, body in by_name.items() if _class_doubt(body) is None)
     choice = (
-        f"Known to encrypt: {join_some(good)}" if good else ("None of the existing StorageClasses is known to encrypt")
+        f"These StorageClasses are known to encrypt: {join_some(good)}"
+        if good
+        else ("None of the existing StorageClasses is known to encrypt")
     )
     return EncryptionVerdict(None, f"{subject}, but {why}. {choice}", of_volumes)
 

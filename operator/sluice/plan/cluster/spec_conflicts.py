@@ -119,8 +119,8 @@ def _listener_conflicts(listener: Listener, brokers: int) -> Iterator[str]:
         )
     elif listener.type is ListenerType.LOAD_BALANCER and "{nodeId}" not in host and brokers > 1:
         yield (
-            f"listener {listener.name} has the same advertisedHost {host} and port for every broker, so clients can't "
-            "reach a specific broker. Include {nodeId} in advertisedHost, or remove the field"
+            f"listener {listener.name} advertises the same host ({host}) and port for every broker, so clients can't "
+            f"reach a specific broker. Include {{nodeId}} in advertisedHost, or remove the field"
         )
 
 

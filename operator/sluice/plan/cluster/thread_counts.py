@@ -65,8 +65,8 @@ def list_invalid_counts(config: Mapping[str, str]) -> Iterator[Problem]:
     """A problem for each thread count of ``spec.config`` that isn't applied."""
     for key in sorted((config.keys() & KAFKA_DEFAULTS.keys()) - requested_counts(config).keys()):
         message = (
-            f"spec.config {key} {config[key]!r} is invalid and wasn't applied: set a whole number from 1 to "
-            f"{MOST_THREADS}"
+            f"spec.config sets {key} to {config[key]!r}, which is invalid and wasn't applied: set a whole number from "
+            f"1 to {MOST_THREADS}"
         )
         yield Problem(Reason.INVALID_SPEC, message)
 

@@ -99,14 +99,14 @@ def list_zone_refusals(pool: NodePool, nodes: Iterable[tuple[Node, NodeLocation]
     refusals = []
     if outside := [f"{node.volume_claim} is in {' and '.join(sorted(zones))}" for node, zones in unplaceable if zones]:
         refusals.append(
-            f"zones of node pool {pool.name} must include the zones of its volumes, but {join_some(outside)}. A "
-            "volume can't move to another zone, so add its zone to the list. To leave a zone, add a pool with the "
-            "other zones, and remove this pool. If the volume belongs to a removed node, you can also delete the "
-            "volume"
+            f"the zones field of node pool {pool.name} must list every zone in which the pool has a volume, but "
+            f"{join_some(outside)}. A volume can't move to another zone, so add its zone to the list. To leave a "
+            "zone, add a pool with the other zones, and remove this pool. If the volume belongs to a removed node, "
+            "you can also delete the volume"
         )
     if unknown := [node.volume_claim for node, zones in unplaceable if not zones]:
         refusals.append(
-            f"zones of node pool {pool.name} can't be applied, because Sluice can't determine the zone of "
+            f"the zones field of node pool {pool.name} can't be applied, because Sluice can't determine the zone of "
             f"{name_items('volume', unknown)}. Check that the Kubernetes nodes have the label "
             f"{pool.rack_topology_key}, and that the operator is permitted to get persistentvolumes and list nodes. "
             f"Alternatively, set the zone of each volume yourself: kubectl annotate pvc {unknown[0]} "

@@ -234,8 +234,9 @@ def _describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequen
         )
     if stuck := sorted({name.topic for name in moves.stuck} - set(foreign)):
         waits.append(
-            f"replicas of {name_items('topic', stuck)} can't be moved: either their partitions have no leader, or "
-            "they would be on fewer racks than now. Start brokers that are down, or add brokers in other racks"
+            f"replicas of {name_items('topic', stuck)} can't be moved: either their partitions have no leader, or the "
+            "replicas would be on fewer racks after the move. Start brokers that are down, or add brokers in other "
+            "racks"
         )
     if unspread := sorted({name.topic for name in moves.unspread} - set(foreign)):
         waits.append(

@@ -25,7 +25,8 @@ def place_replicas(
     """
     if replicas > len(brokers):
         raise ValueError(
-            f"a replication factor of {replicas} requires as many brokers, but the cluster has only {len(brokers)}"
+            f"a replication factor of {replicas} requires at least {replicas} brokers, but the cluster has only "
+            f"{len(brokers)}"
         )
     racks = {broker.id: broker.rack or f"broker-{broker.id}" for broker in brokers}
     partitions = list(partitions)

@@ -82,7 +82,10 @@ def test_the_default_class_is_the_one_that_kubernetes_would_take() -> None:
     )
     assert verdict(None, [twin, old, new]).storage_class == "a"
     assert "the default StorageClass old isn't known" in verdict(None, [old]).sentences[0]
-    assert "no default StorageClass. Known to encrypt: c" in verdict(None, [storage_class("c", GCE)]).sentences[0]
+    assert (
+        "no default StorageClass. These StorageClasses are known to encrypt: c"
+        in verdict(None, [storage_class("c", GCE)]).sentences[0]
+    )
 
 
 def test_what_cannot_be_seen_is_not_known() -> None:

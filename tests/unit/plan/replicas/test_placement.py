@@ -40,7 +40,7 @@ def test_what_is_right_is_not_touched() -> None:
 
 
 def test_more_replicas_than_brokers_is_impossible() -> None:
-    with pytest.raises(ValueError, match="as many brokers"):
+    with pytest.raises(ValueError, match=r"requires at least \d+ brokers"):
         place_replicas([partition(0, 0)], 3, brokers("a", "b"))
 
 

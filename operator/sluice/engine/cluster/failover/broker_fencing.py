@@ -205,7 +205,7 @@ async def _request_fencing(
         return "fenced", (
             f"{what} was fenced by controller {controller.address}, so that other brokers take over as leaders"
         )
-    return "late", (f"the registration of {what} has already ended")
+    return "late", (f"there was no need to fence {what}, because its registration has already ended")
 
 
 async def _resign(controller: ControllerClient, node: int, epoch: int, turn: int, begun: float) -> None:
@@ -218,7 +218,7 @@ async def _resign(controller: ControllerClient, node: int, epoch: int, turn: int
         await controller.end_epoch(node, epoch)
     except KafkaError as error:
         # The controller may be an observer. A broken connection shows in the next request.
-        _LOG.debug("%s wasn't asked for an election: %s", controller.address, error)
+        _LOG.debug("couldn't ask controller %s to start an election: %s", controller.address, error)
 
 
 async def _first_decisive_answer(tasks: list[asyncio.Task[tuple[str, str] | None]]) -> tuple[str, str]:

@@ -238,8 +238,9 @@ class CompanyAuthorities:
     def notes(self) -> list[str]:
         """Warnings on hand-placed CAs that were moved aside in their Secret for a CA of ``spec.keys``."""
         return [
-            f"spec.keys specifies another CA, so the CA that was added manually to Secret {secret.name} is kept there "
-            f"as {stem}.crt and {stem}.key. Save both files, and remove them from the Secret"
+            "spec.keys specifies another CA, so Sluice doesn't use the CA that was added manually to Secret "
+            f"{secret.name}. That CA is kept in the Secret as {stem}.crt and {stem}.key. Save both files, and remove "
+            "them from the Secret"
             for secret in (self._listeners, self._clients)
             for stem in sorted({key.partition(".")[0] for key in secret.data if key.startswith(_KEPT)})
         ]

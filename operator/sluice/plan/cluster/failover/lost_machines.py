@@ -165,7 +165,8 @@ def plan_lost_volume(
             f"with an empty volume as soon as other brokers have all of its data, run: {kubectl} {patch}"
         )
     soon = (
-        f"{location}. Sluice will start {name} elsewhere with an empty volume as soon as no data can be lost. Waiting: "
+        f"{location}. Sluice will start {name} elsewhere with an empty volume as soon as that is possible without "
+        "data loss. It can't do so yet: "
     )
     if kafka is None:
         return ReplaceLater(

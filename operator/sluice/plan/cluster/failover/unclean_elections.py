@@ -14,6 +14,7 @@ from typing import Final
 
 from sluice.api.failover import UncleanElection, UncleanElectionRecord
 from sluice.plan.kafka_types import LeaderCandidates, TopicPartition
+from sluice.plan.text import name_items
 
 _KEPT: Final = 10
 """Records of elections whose consents are no longer in the spec."""
@@ -54,7 +55,7 @@ def decide_unclean_election(
         )
     if returned := {*state.isr, *state.eligible} & serving:
         return ElectionRefused(
-            f"broker {_ids(returned)} is available again, and is about to become the leader of {place} without losing "
+            f"{_name_brokers(returned, 'are')} available again, so {place} is about to get a leader without losing "
             "any records",
             True,
         )
@@ -62,15 +63,16 @@ def decide_unclean_election(
     able = [broker for broker in state.replicas if broker in serving]
     if not able:
         return ElectionRefused(
-            f"{place}: none of its replicas is running (brokers {_ids(state.replicas)}), so none can become leader",
+            f"{place}: none of its replicas is running ({_name_brokers(state.replicas)}), so none can become leader",
             True,
         )
     exact = consent.topic_id == state.topic_id and consent.leader_epoch == state.leader_epoch
     if exact and complete <= set(consent.abandon):
         return ElectionAllowed(frozenset(complete))
+    which = "that broker" if len(complete) == 1 else "one of these brokers"
     lost = (
         (
-            f"only broker {_ids(complete)} has all of its records. Bring that broker back if you can. To accept the "
+            f"only {_name_brokers(complete, 'have')} all of its records. Bring {which} back if you can. To accept the "
             "permanent loss of records that no other broker has"
         )
         if complete
@@ -139,9 +141,14 @@ def describe_election(record: UncleanElectionRecord) -> str:
             "had may be lost",
         )
     else:
-        done, lost = (f"Sluice is starting an unclean election for {place}"), "has will be lost"
-    abandoned = f"; records that only broker {_ids(record.abandoned)} {lost}" if record.abandoned else ""
+        done = f"Sluice is starting an unclean election for {place}"
+        lost = "has will be lost" if len(record.abandoned) == 1 else "have will be lost"
+    abandoned = f"; records that only {_name_brokers(record.abandoned)} {lost}" if record.abandoned else ""
     return f"{done}{abandoned}. Reason given for allowing it: {record.reason}"
+
+
+def _name_brokers(brokers: Iterable[int], verb: str = "") -> str:
+    return name_items("broker", [str(broker) for broker in sorted(brokers)], verb)
 
 
 def _ids(brokers: Iterable[int]) -> str:

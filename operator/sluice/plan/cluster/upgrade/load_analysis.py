@@ -12,7 +12,7 @@ from typing import Final
 
 from sluice.api.upgrade_analysis import LoadLimits
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict, gravest_verdict
-from sluice.plan.text import join_some
+from sluice.plan.text import join_some, name_items
 
 ENOUGH_SECONDS: Final = 5.0
 """The shortest useful time between two readings: request handlers count their idle time a bit late."""
@@ -120,9 +120,9 @@ def _assess_missing_metrics(peers: Mapping[int, Collection[int]], loads: NodeLoa
         return AnalysisVerdict(AnalysisResult.PASSED)
     trouble = [f"node {node}: {loads.trouble[node]}" for node in unread if node in loads.trouble]
     if not trouble:
+        nodes = name_items("node", [str(node) for node in unread])
         return AnalysisVerdict(
-            AnalysisResult.UNKNOWN,
-            [f"Sluice hasn't collected metrics from node {join_some([str(n) for n in unread])} for long enough yet"],
+            AnalysisResult.UNKNOWN, [f"Sluice hasn't collected metrics from {nodes} for long enough yet"]
         )
     message = (
         f"metrics can't be read: {join_some(trouble, 2)} (to upgrade without them, set "
@@ -159,7 +159,7 @@ def _describe_excess(
     (part, beside, before), (most, most_of_others) = shares, allowed
     usual = median(beside) if beside else before
     if part * 100 > most and (usual is None or part > usual + ABOUT_AS_BUSY):
-        others = "" if usual is None else (f", and the value on nodes without the upgrade was {_percent(usual)}")
+        others = "" if usual is None else (f", and the value on nodes that aren't upgraded was {_percent(usual)}")
         return [f"{what} {_percent(part)} of the time; the limit is {most} %{others}"]
     if beside and usual is not None and part > floor and part * 100 > usual * most_of_others:
         return [

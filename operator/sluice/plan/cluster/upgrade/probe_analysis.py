@@ -16,7 +16,7 @@ from sluice.plan.cluster.restart_gate import KafkaState
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoads
 from sluice.plan.cluster.upgrade.prometheus_analysis import QueryResults
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict
-from sluice.plan.text import format_occurrences, join_some
+from sluice.plan.text import format_occurrences, join_some, name_items
 
 ENOUGH: Final = 3
 """The fewest measurements of one operation through one broker that give a usable median."""
@@ -122,7 +122,7 @@ def assess_probe_failures(
         return AnalysisVerdict(
             AnalysisResult.UNKNOWN,
             [
-                f"the probe fails on broker {', '.join(map(str, [*ill, *also]))}, including brokers that aren't "
+                f"the probe fails on brokers {', '.join(map(str, [*ill, *also]))}, including brokers that aren't "
                 "upgraded, so the upgrade may not be the cause"
             ],
         )
@@ -151,7 +151,8 @@ def _describe_unmeasured(
     missing = few if few.issuperset(others) else few & set(upgraded)
     if not missing:
         return []
-    return [f"the probe has measured broker {', '.join(map(str, sorted(missing)))} fewer than {ENOUGH} times"]
+    brokers = name_items("broker", [str(broker) for broker in sorted(missing)])
+    return [f"the probe has measured {brokers} fewer than {ENOUGH} times"]
 
 
 def _describe_slow(

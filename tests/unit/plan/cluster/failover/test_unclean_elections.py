@@ -67,6 +67,7 @@ def test_replicas_that_are_eligible_or_led_last_are_given_up_by_name_too() -> No
     seen = LeaderCandidates(ID, None, 7, replicas=(1, 2, 3), isr=(), eligible=(2,), last_known=(3,))
     found = decide_unclean_election(consent(**EXACT), seen, {1})
     assert isinstance(found, ElectionRefused)
+    assert "only brokers 2, 3 have all of its records. Bring one of these brokers back" in found.why
     assert "abandon: [2, 3]" in found.why
 
 

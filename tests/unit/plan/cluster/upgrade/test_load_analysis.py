@@ -43,8 +43,8 @@ def test_a_node_beyond_an_absolute_limit_passes_if_its_peers_are_or_were_as_busy
 def test_request_handlers_are_too_busy_beyond_the_limit_or_far_beyond_the_others() -> None:
     assert of(NodeLoad(0.05, 0.01, 0), NodeLoad(0.2, 0.01, 0)).why == [
         (
-            "request handlers of node 1 were busy 95 % of the time; the limit is 90 %, and the value on nodes without "
-            "the upgrade was 80 %"
+            "request handlers of node 1 were busy 95 % of the time; the limit is 90 %, and the value on nodes that "
+            "aren't upgraded was 80 %"
         )
     ]
     assert of(NodeLoad(0.3, 0.01, 0), NodeLoad(0.8, 0.01, 0)).why == [
@@ -57,8 +57,8 @@ def test_request_handlers_are_too_busy_beyond_the_limit_or_far_beyond_the_others
 
 def test_garbage_collections_are_too_long_beyond_the_limit_or_far_beyond_the_others() -> None:
     assert of(NodeLoad(0.9, 0.25, 0), NodeLoad(0.9, 0.15, 0)).why == [
-        "garbage collection on node 1 took 25 % of the time; the limit is 20 %, and the value on nodes without the "
-        "upgrade was 15 %"
+        "garbage collection on node 1 took 25 % of the time; the limit is 20 %, and the value on nodes that aren't "
+        "upgraded was 15 %"
     ]
     assert of(NodeLoad(0.9, 0.1, 0)).why == [
         ("garbage collection on node 1 took 10 % of the time; the limit is 300 % of the value on other nodes (1 %)")
@@ -87,7 +87,7 @@ def test_without_nodes_like_it_only_the_limits_count() -> None:
 def test_nodes_like_it_whose_metrics_are_missing_are_no_success_unless_one_of_them_has_some() -> None:
     canary = NodeLoad(0.2, 0.15, 0)
     assert of(canary, None) == AnalysisVerdict(
-        AnalysisResult.UNKNOWN, ["Sluice hasn't collected metrics from node 0, 2 for long enough yet"]
+        AnalysisResult.UNKNOWN, ["Sluice hasn't collected metrics from nodes 0, 2 for long enough yet"]
     )
     other = NodeLoads({1: canary, 2: canary}, {0: "no answer within 3 s"})
     assert assess_loads({1: {0, 2}}, other, LoadLimits()).result is AnalysisResult.PASSED
@@ -101,7 +101,7 @@ def test_a_log_directory_that_is_offline_pauses_the_upgrade() -> None:
 def test_metrics_that_are_missing_are_no_success() -> None:
     unread = assess_loads({1: {0}, 2: {0}}, NodeLoads({0: WELL}), LoadLimits())
     assert unread.result is AnalysisResult.UNKNOWN
-    assert unread.why == ["Sluice hasn't collected metrics from node 1, 2 for long enough yet"]
+    assert unread.why == ["Sluice hasn't collected metrics from nodes 1, 2 for long enough yet"]
     away = assess_loads({1: {0}}, NodeLoads({0: WELL}, {1: "no answer within 3 s"}), LoadLimits())
     assert away.result is AnalysisResult.UNKNOWN
     assert "node 1: no answer within 3 s" in away.why[0]

@@ -68,7 +68,7 @@ def test_without_others_only_the_limit_counts() -> None:
 
 def test_others_that_were_not_measured_are_no_success_unless_one_of_them_was() -> None:
     assert of(measured(0.4), None) == AnalysisVerdict(
-        AnalysisResult.UNKNOWN, ["the probe has measured broker 0, 2 fewer than 3 times"]
+        AnalysisResult.UNKNOWN, ["the probe has measured brokers 0, 2 fewer than 3 times"]
     )
     found = {1: measured(0.1), 2: measured(0.1)}
     assert assess_probes({1}, {0, 2}, SoakWindow(found, kafka(0, 1, 2)), Analysis()).result is AnalysisResult.PASSED
