@@ -225,8 +225,9 @@ class ReplayJobSpec(Model):
         min_length=1,
         max_length=200,
         description=(
-            "Topics with `delivery: AtMostOnce` in which this replay may deliver records again, either by writing to "
-            "them or by moving a group back. Use the topics' names in Kafka."
+            "Allows this replay to deliver records again in the listed topics, although they are set to `delivery: "
+            "AtMostOnce`. This applies both to copying records and to moving a group back. Use the topics' names in "
+            "Kafka."
         ),
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
@@ -458,7 +459,7 @@ class Wanted(StrEnum):
 class ReplayControl(Model):
     """Requests that users made with `sluice.dev/suspend`, `/resume`, `/cancel`, `/revoke` and `/undo`."""
 
-    wanted: Wanted = Field(description="The latest request.")
+    wanted: Wanted = Field(description="The latest request to control the replay, such as suspend or cancel.")
     handled: list[str] = Field(
         default_factory=list,
         description=(
@@ -493,13 +494,13 @@ class ReplayJobStatus(Status):
         default=None, description="Requests to suspend, resume, cancel, revoke or undo the replay."
     )
     approval: ReplayApproval | None = Field(
-        default=None, description="The approvals with which the replay started, if it needed any."
+        default=None, description="The approvals that allowed the replay to start, if it needed any."
     )
     start_time: Timestamp | None = Field(
         default=None,
         description=(
-            "When the workers were started or resumed. For a Rewind, when it started waiting for its group or was "
-            "resumed. `activeDeadlineSeconds` is measured from this time."
+            "When the workers were started or resumed. For a Rewind, when it was resumed or started waiting for the "
+            "group's members to leave. `activeDeadlineSeconds` is measured from this time."
         ),
     )
     completion_time: Timestamp | None = Field(

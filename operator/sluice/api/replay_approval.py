@@ -10,14 +10,14 @@ from sluice.api.base import Model
 class Approver(Model):
     """A user who approved a plan."""
 
-    user: str = Field(description="Name of the user, as the API server authenticated them.")
+    user: str = Field(description="User name, as authenticated by the Kubernetes API server.")
     at: str = Field(description="Time of the request, according to the clock of the operator that admitted it.")
 
 
 class BrokenGlass(Model):
     """A break-glass override, by which a user let a replay start without its required approvals."""
 
-    user: str = Field(description="Name of the user, as the API server authenticated them.")
+    user: str = Field(description="User name, as authenticated by the Kubernetes API server.")
     reason: str = Field(description="Reason that the user gave.")
     at: str = Field(description="Time of the request, according to the clock of the operator that admitted it.")
 

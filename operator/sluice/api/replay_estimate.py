@@ -63,20 +63,21 @@ class ReplayEstimate(Model):
     expression_problems: list[ProblemRecords] | None = Field(
         default=None,
         description=(
-            "Estimated numbers of records for which the expression in `select.value` can't be evaluated or compares "
-            "different types, by cause. Rare causes may be missing from the sample."
+            "Estimated number of records, for each cause, for which the expression in `select.value` can't be "
+            "evaluated or compares different types. Rare causes may be missing from the sample."
         ),
     )
     seconds: int | None = Field(
         default=None,
         description=(
-            "Estimated duration in seconds, from when the workers have started. It is based on `pace` or on the usual "
-            "speed of workers, and the brokers may be slower. Omitted if `pace.original.longestGapSeconds` is set."
+            "Estimated duration in seconds, excluding worker startup. It is based on `pace` or on the usual speed of "
+            "workers, so slow brokers can make the replay take longer. Omitted if `pace.original.longestGapSeconds` "
+            "is set."
         ),
     )
     looked_at: int = Field(description="Number of records that the estimate is based on.")
     problem: str | None = Field(
-        default=None, description="Error for the first sampled record at which the replay would fail, if there is one."
+        default=None, description="The first error in the sample that would make the replay fail, if there is one."
     )
     samples: list[SampleRecord] = Field(
         default_factory=list, max_length=10, description="Some of the records that would be written."

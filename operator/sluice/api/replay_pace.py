@@ -36,9 +36,9 @@ class LagHold(Model):
         ge=1,
         description=(
             "The replay pauses while the group's total lag is above this number of records. If this number is lower "
-            "than the number of partitions, Sluice uses the number of partitions instead. The reason is that groups "
-            "never commit past the last transaction marker, so each partition may keep a lag of 1. In a partition "
-            "without a committed offset, all records count as lag."
+            "than the number of partitions, Sluice uses the number of partitions instead. This is because a "
+            "transaction marker at the end of a partition can leave a lag of 1. In a partition without a committed "
+            "offset, all records count as lag."
         ),
     )
     resume_at: int | None = Field(
@@ -154,9 +154,9 @@ class Pace(Model):
     original: Original | None = Field(
         default=None,
         description=(
-            "Writes the records of each partition with the same gaps as between their timestamps, starting with the "
-            "partition's first record in the range. If other limits delay records, the replay makes up for at most one "
-            "second of the delay."
+            "Reproduces the original timing. In each partition, records are written at the intervals between their "
+            "timestamps, starting with the first record in the range. If other limits delay records, the replay "
+            "makes up for at most one second of the delay."
         ),
     )
     hold_while: HoldWhile | None = Field(

@@ -16,7 +16,9 @@ class SchemaMapping(Model):
     """A version of the source's schema, and the schema that its records use in the target."""
 
     key: bool = Field(
-        default=False, description="Whether this is a version of the key schema.", json_schema_extra=omit_default()
+        default=False,
+        description="True if this entry is for the key schema rather than the value schema.",
+        json_schema_extra=omit_default(),
     )
     version: int = Field(description="Number of the version.")
     from_id: int | None = Field(default=None, description="Schema id in the source.")
@@ -92,10 +94,12 @@ class TopicPlan(Model):
 class PartitionRange(Model):
     """The planned range of one partition."""
 
-    topic: str | None = Field(default=None, description="Topic of the partition, if the replay has several (`topics`).")
+    topic: str | None = Field(
+        default=None, description="Topic of the partition. Set only if the replay has several topics."
+    )
     partition: int = Field(description="Partition.")
     start: int = Field(description="First offset.")
-    end: int = Field(description="First offset that isn't replayed.")
+    end: int = Field(description="Offset at which the range ends (exclusive).")
     shard: int = Field(
         description=(
             "Number of the worker that copies this partition, unless `plan.sharing` assigns it to another worker."
@@ -118,9 +122,9 @@ class PartitionRange(Model):
     unread_from: int | None = Field(
         default=None,
         description=(
-            "For a range that ends at a time, the offset at which the replay stops reading, because all records that "
-            "Sluice sampled after it are later than the range. Omitted if no record of the range can come after the "
-            "offset in `end`. To read the whole partition, set `source.range.readToEnd`."
+            "Offset at which the replay stops reading, if the range has an end time. All records that Sluice sampled "
+            "after this offset are newer than the end time. Omitted if no record of the range can come after `end`. "
+            "To read the whole partition, set `source.range.readToEnd`."
         ),
     )
 
@@ -140,7 +144,7 @@ class Sharing(Model):
         )
     )
     parallelism: int = Field(description="The value of `spec.parallelism` for this assignment.")
-    shards: list[int] = Field(description="Worker of each partition, in the order of `partitions`.")
+    shards: list[int] = Field(description="The worker assigned to each partition, in the same order as `partitions`.")
     left: list[int] = Field(
         default_factory=list,
         description=(

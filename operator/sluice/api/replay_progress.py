@@ -14,7 +14,8 @@ class ReplayOutage(Model):
 
     since: Timestamp = Field(description="When the outage began.")
     reason: str = Field(
-        description="Reason of the `Ready` condition: `KafkaUnreachable`, or `Running` if Kafka responds."
+        description="Reason that the `Ready` condition shows during the outage: `KafkaUnreachable`, or `Running` if "
+        "Kafka still responds."
     )
     message: str = Field(description="The latest error.")
 
@@ -30,10 +31,10 @@ class ProblemRecords(Model):
     )
     records: int = Field(description="Number of records.")
     topic: str | None = Field(
-        default=None, description="Source topic of the example. Present only if the replay has several."
+        default=None, description="Source topic of the example record. Present only if the replay has several topics."
     )
-    partition: int = Field(description="Partition of the example.")
-    offset: int = Field(description="Offset of the example.")
+    partition: int = Field(description="Partition of the example record.")
+    offset: int = Field(description="Offset of the example record.")
     reason: str = Field(description="What went wrong for the example record. The record's contents aren't included.")
 
 
@@ -55,8 +56,8 @@ class ReplayProgress(Model):
     expression_problems: list[ProblemRecords] | None = Field(
         default=None,
         description=(
-            "The records in `unevaluated` by cause, and the records for which the expression compared different types. "
-            "`kubectl sluice replay report` prints a command that lists the unevaluated records."
+            "A breakdown of `unevaluated` by cause. It also counts records for which the expression compared "
+            "different types. `kubectl sluice replay report` prints a command that lists the unevaluated records."
         ),
     )
     superseded: int = Field(
@@ -69,8 +70,8 @@ class ReplayProgress(Model):
     present: int = Field(
         default=0,
         description=(
-            "Records that `skipPresent` skipped, because they are already in the target. In a Redrive, share group "
-            "dead letters that refer to the same record as a later dead letter."
+            "Records that `skipPresent` skipped, because they are already in the target. In a Redrive, it counts "
+            "share group dead letters that were skipped because a later dead letter refers to the same record."
         ),
     )
     invalid: int = Field(default=0, description="Records that failed `validation`, and weren't copied to the target.")
@@ -80,7 +81,8 @@ class ReplayProgress(Model):
     )
     unroutable: int = Field(
         default=0,
-        description="Dead letters that weren't sent back, because their headers don't refer to an allowed origin.",
+        description="Dead letters that weren't sent back, for example because their headers refer to no topic in "
+        "`redrive.topics`.",
     )
     unresolvable: int = Field(
         default=0,
@@ -99,7 +101,8 @@ class ReplayProgress(Model):
     expired: int = Field(
         default=0,
         description=(
-            "Offsets whose records the source's retention deleted before they were copied (`source.onExpired: Skip`)."
+            "Number of offsets that were skipped because retention deleted their records before they were copied "
+            "(`source.onExpired: Skip`)."
         ),
     )
     checksum: int = Field(
@@ -113,8 +116,8 @@ class ReplayProgress(Model):
         default_factory=list,
         max_length=10,
         description=(
-            "Examples of records that are invalid or can't be sent back. The examples are the first such records in "
-            "their partitions."
+            "Examples of records that are invalid or can't be sent back. The examples are the first affected records "
+            "of each partition."
         ),
     )
     records_per_second: int = Field(description="Records per second since the last progress report.")

@@ -69,7 +69,7 @@ class Start(Model):
     model_config = rules(cel(_ONE_BOUND, _ONE_BOUND_MESSAGE))
 
     offset: int | None = Field(
-        default=None, ge=0, description="First offset, in every partition to which this applies."
+        default=None, ge=0, description="First offset to replay. The same offset is used in each partition."
     )
     time: Timestamp | None = Field(
         default=None, description="Start time. The range includes records with a timestamp at or after this time."
@@ -110,7 +110,9 @@ class End(Model):
     model_config = rules(cel(_ONE_BOUND, _ONE_BOUND_MESSAGE))
 
     offset: int | None = Field(
-        default=None, ge=0, description="First offset that isn't replayed, in every partition to which this applies."
+        default=None,
+        ge=0,
+        description="Offset at which the replay stops (exclusive). The same offset is used in each partition.",
     )
     time: Timestamp | None = Field(
         default=None, description="End time. The range includes records with a timestamp before this time."
@@ -118,7 +120,8 @@ class End(Model):
     at: To | None = Field(default=None, description="`Latest` is the last stable offset when the plan is made.")
     ago: Ago | None = Field(
         default=None,
-        description="End time as an age. The range includes records that are older than this when the plan is made.",
+        description="End time, given as an age such as `1h`. The range includes records that are older than this when "
+        "the plan is made.",
     )
     snapshot: SnapshotName | None = Field(
         default=None,
@@ -139,15 +142,19 @@ class RangeOverride(Model):
     """A different range for one partition."""
 
     model_config = rules(
-        cel("has(self.from) || has(self.to)", "an override is empty: set from or to in it, or remove it"),
+        cel("has(self.from) || has(self.to)", "an override is empty: set its from or to field, or remove the override"),
         *ORDERED,
     )
 
     partition: int = Field(ge=0, description="Partition.")
     from_: Start | None = Field(
-        alias="from", default=None, description="Start (inclusive), instead of the start of the range."
+        alias="from",
+        default=None,
+        description="Where the replay starts in this partition (inclusive). Overrides `range.from`.",
     )
-    to: End | None = Field(default=None, description="End (exclusive), instead of the end of the range.")
+    to: End | None = Field(
+        default=None, description="Where the replay ends in this partition (exclusive). Overrides `range.to`."
+    )
 
 
 class Range(Model):

@@ -35,7 +35,7 @@ class RedriveTopic(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"redrive.topics.origin {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic that the records came from, as it appears in their headers.",
+        description="Kafka topic that the records came from, as it appears in their headers.",
     )
     target: str | None = Field(
         default=None,
@@ -43,7 +43,7 @@ class RedriveTopic(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"redrive.topics.target {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic that records are sent to. Default: `origin`.",
+        description="Kafka topic that the records are sent to. Default: `origin`.",
     )
 
     @property
@@ -122,8 +122,8 @@ class Destination(Model):
     restored_at: Timestamp | None = Field(
         default=None,
         description=(
-            "With `format: ShareGroup`: when the cluster was restored from an archive. Earlier dead letters point to "
-            "offsets from before the restore, so they count as unresolvable."
+            "With `format: ShareGroup`: when the cluster was restored from an archive. Older dead letters point to "
+            "offsets from before the restore, so their original records can't be found."
         ),
     )
     target: str = Field(description="The topic that the dead letters are sent to.")

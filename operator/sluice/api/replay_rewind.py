@@ -110,7 +110,7 @@ class Rewind(Model):
     topics: list[RewindTopic] = Field(
         default_factory=list,
         max_length=100,
-        description="Topics in which the group is moved. Default: all topics in which it has committed offsets.",
+        description="Topics whose committed offsets are moved. Default: all topics in which the group has committed offsets.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic"]},
     )
     to: RewindTo = Field(description="Where the group's committed offsets are moved to.")
@@ -166,16 +166,15 @@ class RewindStatus(Model):
         description="Number of partitions in which the group is moved. Its other partitions need no change."
     )
     backward: int = Field(
-        description="Total number of offsets by which the group moves back, and which it consumes again."
+        description="Total number of offsets by which the group moves back. It consumes those records again."
     )
     forward: int = Field(
-        description="Total number of offsets by which the group moves forward, and which it never consumes."
+        description="Total number of offsets by which the group moves forward. It skips those records."
     )
     skipped: int | None = Field(
         default=None,
         description=(
-            "Number of the offsets counted in `forward` that still exist in Kafka. The group skips at most this many "
-            "records."
+            "How many of the offsets in `forward` still exist in Kafka. The group skips at most this many records."
         ),
     )
     positions: list[RewoundPosition] = Field(

@@ -39,11 +39,17 @@ class SourceTopic(Model):
         description="Name of the topic in Kafka.",
     )
     from_: Start | None = Field(
-        alias="from", default=None, description="Start (inclusive), instead of the start of the range."
+        alias="from",
+        default=None,
+        description="Where the replay starts in this topic (inclusive). Overrides `range.from`.",
     )
-    to: End | None = Field(default=None, description="End (exclusive), instead of the end of the range.")
+    to: End | None = Field(
+        default=None, description="Where the replay ends in this topic (exclusive). Overrides `range.to`."
+    )
     partitions: list[Annotated[int, Field(ge=0)]] = Field(
-        default_factory=list, max_length=1000, description="Partitions of this topic, instead of `range.partitions`."
+        default_factory=list,
+        max_length=1000,
+        description="Partitions of this topic to replay. Overrides `range.partitions`.",
     )
 
     def within(self, common: Range) -> Range:
@@ -97,8 +103,8 @@ class Source(Model):
         min_length=1,
         max_length=MAX_TOPICS,
         description=(
-            "With `mode: Copy`, instead of `topic`: several topics that are replayed together, under one plan. "
-            "`target.topics` sets the target of each."
+            "Several topics to replay together, with one plan. Use it instead of `topic`, with `mode: Copy`. Set "
+            "each topic's target in `target.topics`."
         ),
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic"]},
     )
@@ -107,7 +113,7 @@ class Source(Model):
         min_length=1,
         max_length=253,
         description=(
-            "With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its "
+            "Name of a ConsumerGroup in this namespace. Use it instead of `topic`, with `mode: Redrive`. The group's "
             "`deadLetters.topic` is used as the source, and is recorded in `status.sourceTopic`."
         ),
     )

@@ -52,16 +52,17 @@ class Migration(Model):
         default=None,
         ge=1,
         description=(
-            "Instead of `fromId`: the version's number, as in `status.schema.versions` of the source's Topic. A schema "
-            "without versions has the number 1."
+            "Schema version to convert, as listed in `status.schema.versions` of the source's Topic. Use it instead "
+            "of `fromId`. A schema without versions counts as version 1."
         ),
     )
     cel: str = Field(
         min_length=1,
         max_length=4096,
         description=(
-            "A CEL expression that returns the value in the target's current schema. It can use the same variables as "
-            "`select.value.cel`, and `value` has the fields of the version that it was written with."
+            "A CEL expression that returns the value in the target's current schema. It can use the same variables "
+            "as `select.value.cel`. `value` contains the fields of the schema version that the record was written "
+            "with."
         ),
     )
 
@@ -95,7 +96,7 @@ class TopicPair(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"target.topics.source {NOT_A_TOPIC_NAME}"),
-        description="The topic in `source.topics`.",
+        description="Name of a topic that is listed in `source.topics`.",
     )
     topic: str = Field(
         min_length=1,
@@ -152,7 +153,7 @@ class Target(Model):
         min_length=1,
         max_length=MAX_TOPICS,
         description=(
-            "With `source.topics`, instead of `topic`: the target of each source topic. Each source topic needs a "
+            "The target of each topic in `source.topics`. Use it instead of `topic`. Each source topic needs a "
             "different target."
         ),
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["source"]},

@@ -69,7 +69,10 @@ class AuditLog:
             await self._append(kept.topic_id, losses)
         start = (await self._admin.earliest_offsets([place], topics))[place]
         if start not in (0, known_start):
-            lost = f"topic {TOPIC} has lost its first {format_count(start, 'record')}: somebody deleted or expired them"
+            lost = (
+                f"topic {TOPIC} has lost its first {format_count(start, 'record')}: they were deleted manually or "
+                "by retention"
+            )
             if not any(fact.get("message") == lost for fact in await self.read_kinds([AuditFact.FACTS_LOST])):
                 await self._append(kept.topic_id, [self._note_loss(about, f"{kept.topic_id} {start}", lost)])
         return start

@@ -96,9 +96,7 @@ _GROWTH: Final = 4
 _SMALLEST_BYTES: Final = 16 * 1024
 _TOLERABLE_MS: Final = 1000
 _INVALID_RECORD: Final = 87
-_AGAIN: Final = (
-    "Then delete this ReplayJob and apply it again, and the replay continues after the last committed record"
-)
+_AGAIN: Final = "Then delete this ReplayJob and apply it again. The replay continues after the last committed record"
 _REASONS: Final[dict[int, tuple[str, str]]] = {
     10: (
         "a batch is larger than the target's max.message.bytes",

@@ -173,7 +173,8 @@ def create(
     topic_id: Annotated[
         str | None,
         typer.Option(
-            metavar="ID", help="With --archive, the topic id of --source. Set it if several topics have had that name."
+            metavar="ID",
+            help="Kafka's id of the --source topic. Use it with --archive if several topics have had the same name.",
         ),
     ] = None,
     start: Start = None,
@@ -199,8 +200,9 @@ def create(
         typer.Option(
             metavar="GROUP",
             help=(
-                "Send this ConsumerGroup's dead letters back. Only dead letters that no Redrive has read are sent, "
-                "unless you set a range or a filter. The ConsumerGroup provides the defaults for --redrive and --topic."
+                "Send this ConsumerGroup's dead letters back. Dead letters that an earlier Redrive has read are "
+                "skipped, unless you set a range or a filter. The ConsumerGroup provides the defaults for --redrive "
+                "and --topic."
             ),
         ),
     ] = None,
@@ -227,8 +229,8 @@ def create(
             "--yes",
             "-y",
             help=(
-                "Don't ask for confirmation, even if a Rewind skips unread records, records would be written a second "
-                "time, an empty flag is ignored, or the replay has to wait for a missing topic."
+                "Don't ask for confirmation. Otherwise, the command asks before it skips unread records in a Rewind, "
+                "writes records a second time, ignores an empty flag, or creates a replay whose topic is missing."
             ),
         ),
     ] = False,
@@ -271,7 +273,7 @@ def create(
         typer.Option(
             metavar="TOPIC",
             help=(
-                "Allow records to be delivered again in this topic, although it is set to delivery: AtMostOnce. Can be "
+                "Allow duplicate deliveries in this topic, even though it is set to delivery: AtMostOnce. Can be "
                 "repeated."
             ),
         ),
@@ -344,8 +346,8 @@ def create(
             metavar="HOW",
             help=(
                 "Validate values, and choose how examples are reported: Redacted or Full. With Full, the status "
-                "includes the contents of invalid records and of a dry run's samples, which everyone who may read "
-                "ReplayJobs can see."
+                "includes the contents of invalid records and of a dry run's samples. Anyone who can read ReplayJobs "
+                "can then see that data."
             ),
             show_default="Redacted",
         ),

@@ -116,7 +116,8 @@ async def _revoke_in_cluster(context: Context, job: ReplayJob, side: WorkerClust
             raise
         # If Sluice may not create credentials, it may not list them either; that must not block the deletion.
         message = (
-            "%s is deleted although Kafka refused to delete its workers' credentials, since they never had any: %s"
+            "%s: Kafka refused the request to delete the workers' credentials. The ReplayJob is deleted anyway, "
+            "because no credentials were ever created for it: %s"
         )
         logger.info(message, job.key, error.message)
     if side.commits and job.status.phase is not ReplayPhase.COMPLETED:

@@ -51,7 +51,7 @@ class OrphanedCredentials:
             left = [user for user in users if (run := find_run_name(kind.noun, user)) and run not in runs]
             await revoke_logins(admin, left, known)
         except (KafkaRefusedError, InvalidSpecError) as error:  # an owner that can't be read may have any run name
-            message = "%s: can't delete the credentials that deleted %ss left, will try again: %s"
+            message = "%s: can't remove the leftover credentials of deleted %ss, and will try again: %s"
             logger.warning(message, cluster.key, kind.noun, error)
             return
         if left:

@@ -130,7 +130,7 @@ async def set_worker_quota(admin: KafkaAdmin, user: str, wanted: float | None) -
         if wanted is None:  # without the right, Sluice can't have set a quota either
             return None
         return (
-            "only the workers enforce spec.pace.bytesPerSecond. Kafka doesn't enforce it too, because Sluice isn't "
+            "spec.pace.bytesPerSecond is enforced by the workers but not by the brokers, because Sluice isn't "
             f"allowed to set a quota in this cluster ({error.message})"
         )
     return None

@@ -167,7 +167,11 @@ class WorkerPods:
             try:
                 await kube.patch("v1", "Pod", meta["namespace"], meta["name"], patch)
             except (ForbiddenError, InvalidError) as error:
-                logger.warning("pod %s is deleted, since its deadline can't be set: %s", meta["name"], error)
+                logger.warning(
+                    "deleting pod %s, because it can't be stopped by setting activeDeadlineSeconds: %s",
+                    meta["name"],
+                    error,
+                )
                 await kube.delete("v1", "Pod", meta["namespace"], meta["name"], uid=meta["uid"])
 
     async def _force_delete(self, workers: WorkerSet, pod: Mapping[str, Any], now: datetime) -> None:

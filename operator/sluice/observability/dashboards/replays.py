@@ -42,7 +42,7 @@ DASHBOARD: Final = Dashboard(
         (
             "Status of replays",
             (
-                not_ready_panel("Not completed, and why", "ReplayJob", _NAMESPACES),
+                not_ready_panel("Replays that haven't completed", "ReplayJob", _NAMESPACES),
                 Panel(
                     "Progress",
                     "The share of its range that each replay has processed.",

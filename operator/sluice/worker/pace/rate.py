@@ -46,13 +46,16 @@ class Rates:
         """Parse the pace file. Raises `ValueError` if it is malformed."""
         value = json.loads(text)
         if not isinstance(value, dict) or not value.keys() <= {"records", "bytes", "lag", "throttled", "original"}:
-            raise ValueError(f"a pace has records, bytes, lag, throttled and original, not {text[:200]}")
+            raise ValueError(
+                "the pace must be an object with only the fields records, bytes, lag, throttled and original: "
+                f"{text[:200]}"
+            )
         limits = {name: float(value[name]) for name in ("records", "bytes") if name in value}
         lag = LagRule.read(value["lag"]) if "lag" in value else None
         rhythm = Rhythm.read(value["original"]) if "original" in value else None
         rates = cls(**limits, lag=lag, throttled=value.get("throttled", False) is True, original=rhythm)
         if any(limit is not None and not limit > 0 for limit in (rates.records, rates.bytes)):
-            raise ValueError(f"a limit isn't above zero: {text[:200]}")
+            raise ValueError(f"rate limits must be above zero: {text[:200]}")
         return rates
 
     def share_ceiling(self, part: float) -> Ceiling | None:

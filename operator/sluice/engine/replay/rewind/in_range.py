@@ -45,7 +45,11 @@ async def keep_group_in_range(context: Context, job: ReplayJob) -> float | None:
     except (KafkaError, UserError, WaitingError) as error:  # the Rewind stays completed
         if isinstance(error, KafkaError) and error.code in ACTIVE:
             return None
-        logger.info("%s: the group's offsets can't be kept in range now: %s", job.key, error)
+        logger.info(
+            "%s: can't check or correct the group's offsets that retention may have deleted, and will try again: %s",
+            job.key,
+            error,
+        )
         return _INTERVAL_SECONDS
 
 

@@ -124,7 +124,7 @@ def warn_of_redriven_keys(spec: ReplayJobSpec, declared: DeclaredDelivery, route
     if route.target != route.origin or spec.redrive.format is DeadLetterFormat.SLUICE:
         doubt = f"If the producers of {target} assign keys to partitions differently"
     elif route.target in declared.grown:
-        doubt = f"Partitions were added to {target}. If that happened after a record failed"
+        doubt = f"Partitions were added to {target}. If they were added after a record became a dead letter"
     else:
         return None
     return (

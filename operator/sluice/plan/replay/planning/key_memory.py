@@ -14,8 +14,8 @@ from typing import Final
 MOST_ENTRIES: Final = 2_000_000
 """Keys and ids that one worker can track in all its partitions. Each takes 16 bytes, and briefly more in a merge."""
 ADVICE: Final = (
-    "raise spec.parallelism, up to one worker for each partition; or, if workers track keys, split "
-    "the keys among several ReplayJobs (spec.select.key.hashRange); or replay a shorter range"
+    "increase spec.parallelism (up to one worker for each partition), or replay a shorter range. If the workers "
+    "track keys, you can also split the keys among several ReplayJobs with spec.select.key.hashRange"
 )
 
 

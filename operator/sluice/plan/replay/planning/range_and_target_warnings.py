@@ -145,9 +145,10 @@ def _describe_open_transaction(topic: str, blocking: OpenTransaction, now: datet
         )
     place = f"--topic {topic} --partition {blocking.partition}"
     return (
-        f"{where} by producer {blocking.producer_id}, whose last record there is dated {format_day(blocking.last_ms)}, "
-        f"and whose transaction is unknown to every coordinator. If kafka-transactions.sh find-hanging {place} lists "
-        f"the transaction, abort it with kafka-transactions.sh abort {place} --start-offset {blocking.first_offset}"
+        f"{where} by producer {blocking.producer_id}, whose last record there is dated "
+        f"{format_day(blocking.last_ms)}. No transaction coordinator knows about this transaction. If "
+        f"kafka-transactions.sh find-hanging {place} lists the transaction, abort it with kafka-transactions.sh abort "
+        f"{place} --start-offset {blocking.first_offset}"
     )
 
 

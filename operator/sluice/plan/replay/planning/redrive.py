@@ -109,8 +109,8 @@ def warn_of_other_targets(spec: ReplayJobSpec) -> list[str]:
     return [
         (
             f"this Redrive sends the dead letters {join_some(elsewhere)}, and not back to the topic that they came "
-            f"from. Afterwards they no longer count as waiting{unless}. To send them to their original topic too, a "
-            "later Redrive has to start at their offsets instead of at Waiting"
+            f"from. Afterwards they no longer count as waiting{unless}. To also send them to their original topic, "
+            "create another Redrive whose range starts at their offsets instead of at Waiting"
         )
     ]
 

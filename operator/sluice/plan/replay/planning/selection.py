@@ -251,7 +251,7 @@ def selection_warnings(spec: ReplayJobSpec) -> list[str]:
             )
         with suppress(ValueError):  # `explain_bad_selection` reports it
             if mistake := compile_cel(spec.select.value.cel).mistake:
-                messages.append(f"spec.select.value.cel fails for every record for which it evaluates {mistake}")
+                messages.append(f"spec.select.value.cel fails whenever it evaluates {mistake}")
     if reads_target(spec):
         messages.append("each worker reads its partitions of the target before it copies anything")
     if spec.provenance is Provenance.HEADERS:

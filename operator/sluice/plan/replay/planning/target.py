@@ -109,12 +109,13 @@ def explain_refused_target(
     shared_out = target.partitioning is not TargetPartitioning.PRESERVE
     if (target.cluster_ref is not None or archived) and shared_out and wanted and wanted[-1] >= count:
         # Kafka accepts no offset commit for a partition that it doesn't have.
-        kind = "of a replay from an archive" if archived else "of a replay between clusters"
+        kind = "from an archive" if archived else "between clusters"
         return (
-            f"topic {found.name} needs at least {wanted[-1] + 1} partitions (it has {count}), because partition "
-            f"{wanted[-1]} of {source.name} is copied, and the progress {kind} is stored under the same partition "
-            "number of the target. Add partitions, or first copy to a topic in the target cluster that has enough "
-            "partitions, and then copy from there"
+            f"topic {found.name} needs at least {wanted[-1] + 1} partitions (it has {count}), because the replay "
+            f"reads partition {wanted[-1]} of {source.name}. A replay {kind} saves its progress as committed offsets "
+            "on the target topic, so each source partition needs a target partition with the same number. Add "
+            "partitions, or first copy to a topic in the target cluster that has enough partitions, and then copy "
+            "from there"
         )
     if target.partitioning is TargetPartitioning.BY_KEY:
         return None

@@ -66,8 +66,8 @@ def test_across_clusters_the_target_has_a_partition_for_each_position(how: dict[
     asked = to(clusterRef={"name": "other"}, **how)
     refusal = plan_replay(asked, [observed(KEPT, KEPT, KEPT, target_partitions=2)], NOW).refusal
     assert (
-        "topic target needs at least 3 partitions (it has 2), because partition 2 of source is copied, and the "
-        "progress of a replay between clusters is stored"
+        "topic target needs at least 3 partitions (it has 2), because the replay reads partition 2 of source. A "
+        "replay between clusters saves its progress as committed offsets on the target topic"
     ) in (refusal or "")
     assert plan_replay(asked, [observed(KEPT, KEPT, target_partitions=2)], NOW).refusal is None
 
