@@ -121,7 +121,7 @@ class ArchiveVault(Model):
         max_length=200,
         pattern=r"^[a-zA-Z0-9_-]+(/[a-zA-Z0-9_-]+)*$",
         description="Path of the transit engine.",
-        json_schema_extra=pattern_message("mount has to be a path without a slash at its ends, such as transit")
+        json_schema_extra=pattern_message("mount has to be a path without a leading or trailing slash, such as transit")
         | omit_default(),
     )
     namespace: str | None = Field(
@@ -200,7 +200,7 @@ class ArchiveSpec(Model):
         ),
         cel(
             f"!has(self.lateAfter) || !{is_duration_in_cel('self.lateAfter')} || {length_in_cel('self.lateAfter')} >= {_SHORTEST_LATE_AFTER_MS}",
-            "lateAfter is so short that a healthy Archive would be late: set at least 1m",
+            "lateAfter is so short that even a healthy Archive would be reported as late: set at least 1m",
             field_path=".lateAfter",
         ),
     )
@@ -259,7 +259,7 @@ class CommitMark(Model):
 class HeldBackPartitions(Model):
     """Partitions that a restore point includes only up to an open transaction."""
 
-    count: int = Field(description="Number of these partitions.")
+    count: int = Field(description="Number of affected partitions.")
     partitions: list[str] = Field(description="Names of the first 20 partitions.")
     since: Timestamp = Field(
         description="Time up to which the restore point includes all records of these partitions. The offsets of all groups are also from this time."
@@ -270,7 +270,9 @@ class VerificationStatus(Model):
     """A running or finished verification."""
 
     start_time: Timestamp = Field(description="When the verification started.")
-    request: str | None = Field(default=None, description=f"Value of `{VERIFY_ANNOTATION}` at that time.")
+    request: str | None = Field(
+        default=None, description=f"Value of the `{VERIFY_ANNOTATION}` annotation when the verification started."
+    )
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")
     percent: int | None = Field(default=None, description="Progress of a running verification.")
     defects: str | None = Field(default=None, description="The first defects that the verification found.")
@@ -282,7 +284,8 @@ class OlderPoints(Model):
     oldest: Timestamp = Field(description="Time of the oldest restore point.")
     whole_since: Timestamp | None = Field(
         default=None,
-        description="Restore points from this time onward aren't missing records because of expiry or known damage. Unset if even the newest restore point is missing records.",
+        description="From this time onward, no restore point has lost records to expiry or known damage. Unset if even "
+        "the newest restore point is missing records.",
     )
     exact_since: Timestamp | None = Field(
         default=None,
@@ -295,7 +298,9 @@ class ArchiveRetention(Model):
 
     keep: str = Field(description="The `keep` period in effect. Shortening it requires `allowShorterKeep`.")
     checked_at: Timestamp = Field(description="When Sluice last looked for records to expire.")
-    delay: str | None = Field(default=None, description="Why records older than `keep` didn't expire at that time.")
+    delay: str | None = Field(
+        default=None, description="Why records older than `keep` didn't expire in the last check."
+    )
 
 
 class ArchiveErasures(Model):
@@ -316,8 +321,8 @@ class KeyReplacement(Model):
     request: str = Field(description=f"Value of the annotation `{REPLACE_KEYS_ANNOTATION}`.")
     by: str = Field(description="Who set the annotation.")
     topic_ids: list[str] = Field(default_factory=list, description="Ids of the topics whose keys are replaced.")
-    first_day: str = Field(default="", description="First day whose keys are replaced.")
-    last_day: str = Field(default="", description="Last day whose keys are replaced.")
+    first_day: str = Field(default="", description="First day for which keys are replaced.")
+    last_day: str = Field(default="", description="Last day for which keys are replaced.")
     after: Timestamp | None = Field(default=None, description="When the Job that re-encrypts the records starts.")
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")
     message: str = Field(default="", description="Current progress, or how long the old keys can still decrypt data.")
@@ -358,7 +363,7 @@ class ArchiveStatus(Status):
     )
     older_points: OlderPoints | None = Field(default=None, description="How far back restore points reach.")
     held_back: HeldBackPartitions | None = Field(
-        default=None, description="Partitions of the newest restore point that end before an open transaction."
+        default=None, description="Partitions that the newest restore point includes only up to an open transaction."
     )
     topics: int | None = Field(default=None, description="Number of archived topics, including Sluice's own.")
     topic_names: list[str] = Field(
@@ -374,14 +379,15 @@ class ArchiveStatus(Status):
         default=None, description="Fingerprint or version of the root key that all keyrings are encrypted with."
     )
     rotated: str | None = Field(
-        default=None, description=f"Last value of the annotation `{ROTATE_ANNOTATION}` that Sluice has carried out."
+        default=None, description=f"Value of the `{ROTATE_ANNOTATION}` annotation for the last completed rotation."
     )
     transit_key: TransitKeyVersion | None = Field(
         default=None,
-        description="The last version that Sluice has added to the root key in Vault or OpenBao. Backups of Vault need it.",
+        description="The last version that Sluice has added to the root key in Vault or OpenBao. Vault backups must "
+        "include it.",
     )
     checked_generation: int | None = Field(
-        default=None, description="Generation of the spec with which the bucket has passed its test."
+        default=None, description="The `metadata.generation` at which the bucket passed Sluice's checks."
     )
     writer_since: Timestamp | None = Field(
         default=None, description="When the archive writer received its credentials."
@@ -391,9 +397,10 @@ class ArchiveStatus(Status):
     )
     retention: ArchiveRetention | None = Field(default=None, description="The daily expiry.")
     cleaned_days: list[CleanedDays] = Field(
-        default_factory=list, description="Expired days whose remaining packs are needed or locked."
+        default_factory=list,
+        description="Expired days that still have data in the bucket, because it is needed or locked.",
     )
-    locks: ArchiveLocks | None = Field(default=None, description="How far Sluice has extended the locks.")
+    locks: ArchiveLocks | None = Field(default=None, description="Progress of extending the object locks.")
     left_out_for_at_most: list[str] = Field(
         default_factory=list,
         description="Topics that aren't archived, because `keep` would exceed the `atMost` of their retention class.",
@@ -402,11 +409,13 @@ class ArchiveStatus(Status):
         default_factory=list,
         description="Topics whose archived records are kept for longer than the `atMost` of their retention class.",
     )
-    erasures: ArchiveErasures | None = Field(default=None, description="The removal of erased records.")
-    key_replacement: KeyReplacement | None = Field(default=None, description="The last replacement of keys.")
+    erasures: ArchiveErasures | None = Field(
+        default=None, description="Progress of removing erased records from the bucket."
+    )
+    key_replacement: KeyReplacement | None = Field(default=None, description="The last replacement of encryption keys.")
     rewriting: str | None = Field(
         default=None,
-        description="`erase` or `rekey`, while a Job is rewriting records. No packs are deleted during that time.",
+        description="Set to `erase` or `rekey` while a Job is rewriting records. No record data is deleted during that time.",
     )
 
 

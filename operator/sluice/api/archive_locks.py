@@ -11,14 +11,14 @@ class LockRound(Model):
     """An extension of all locks that is in progress."""
 
     last: int = Field(description="The last object number that the extension has reached.")
-    until: Timestamp = Field(description="The new end of the locks.")
+    until: Timestamp = Field(description="When the extended locks expire.")
 
 
 class LockedRange(Model):
     """Numbered objects whose locks Sluice extends."""
 
-    last: int = Field(description="The last number that is locked.")
-    until: Timestamp = Field(description="None of these locks ends earlier.")
+    last: int = Field(description="Number of the last locked object.")
+    until: Timestamp = Field(description="All of these objects are locked until at least this time.")
     round: LockRound | None = Field(default=None, description="The extension that is in progress.")
 
 
@@ -28,9 +28,9 @@ class ArchiveLocks(Model):
     bucket: str = Field(
         description="Location of the locked objects. A copy of the archive in another location has its own locks."
     )
-    amendments: LockedRange = Field(description="The locks of the amendments, which every record needs.")
+    amendments: LockedRange = Field(description="Locks on the amendment objects, which are needed to read any record.")
     commits: LockedRange | None = Field(
-        default=None, description="The locks of commits that are kept beyond `keep`, and of their packs."
+        default=None, description="Locks on archive commits that are kept beyond `keep`, and on their data."
     )
     topic_ids: list[str] = Field(default_factory=list, description="Ids of the topics that these commits are kept for.")
     listings: str | None = Field(default=None, description="Hash of the rewritten data of these topics.")

@@ -68,7 +68,9 @@ class RestoredTopicSize(Model):
     """The size of a topic in a restore's plan."""
 
     name: str = Field(description="Name of the topic.")
-    bytes: int = Field(description="Expected bytes of the restored topic, for one replica of each partition.")
+    bytes: int = Field(
+        description="Expected size of the restored topic in bytes, counting one replica of each partition."
+    )
     estimated: bool | None = Field(
         default=None,
         description="True if the size is estimated from the archive alone, and may be inaccurate. An estimated size never blocks a restore.",
@@ -92,14 +94,17 @@ class RestoreStatus(Model):
         default=None, description="Number of the archive commit that contains the restore point."
     )
     newest_commit: int | None = Field(
-        default=None, description="Number of the commit with the newest restore point when the plan was made."
+        default=None,
+        description="Number of the archive commit that contained the newest restore point at planning time.",
     )
     point_time: str | None = Field(default=None, description="Time of the restore point.")
     plan_hash: str | None = Field(default=None, description="Hash of the plan, which approvals refer to.")
-    approval: ReplayApproval | None = Field(default=None, description="The approvals that let the restore begin.")
+    approval: ReplayApproval | None = Field(
+        default=None, description="The approvals that allowed the restore to start."
+    )
     topics: int | None = Field(default=None, description="Number of topics in the plan.")
     groups: int | None = Field(default=None, description="Number of consumer groups in the plan.")
-    percent: int | None = Field(default=None, description="Share of the planned offsets that is restored.")
+    percent: int | None = Field(default=None, description="Percentage of the planned offsets restored so far.")
     records: int | None = Field(
         default=None, description="Number of records restored so far, excluding Sluice's own topics."
     )
@@ -107,7 +112,8 @@ class RestoreStatus(Model):
         default=None, description="Bytes of record batches restored so far, excluding Sluice's own topics."
     )
     total_bytes: int | None = Field(
-        default=None, description="Expected bytes of all topics in the plan, for one replica of each partition."
+        default=None,
+        description="Expected size of all planned topics in bytes, counting one replica of each partition.",
     )
     largest_topics: list[RestoredTopicSize] | None = Field(
         default=None, description=f"The sizes of the plan's {MOST_LISTED_TOPICS} largest topics, the largest first."

@@ -122,7 +122,8 @@ class CloudStore:
                 return kind(self._location.bucket, config=self.settings, client_options=options, retry_config=retries)
         except (BaseError, ValueError):
             raise BucketRefusedError(
-                f"the credentials for {self.url} are malformed. Copy them again as {self._location.cloud} issued them"
+                f"the credentials for {self.url} are malformed. Copy them again, exactly as {self._location.cloud} "
+                "issued them"
             ) from None
 
     def explain_failure(self, action: str, text: str) -> ArchiveError:

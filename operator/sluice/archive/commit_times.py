@@ -61,8 +61,8 @@ async def explain_misdated_commit(catalog: Catalog, time_ms: int, now_ms: int) -
         if (await catalog.read_commit(number + distance)).time_ms <= time_ms - MOST_SKEW_MS:
             dated = format_ms((await catalog.read_commit(number)).time_ms)
             return (
-                f"archive commit {number} is dated {dated}, which is later than the commits after it, because a clock"
-                " was wrong. All of these commits are kept until the keep period has passed from that date"
+                f"archive commit {number} is dated {dated}, which is later than the commits after it, because a clock "
+                "was wrong. All of these commits are kept until the keep period, counted from that date, has passed"
             )
         distance *= 2
     return ""

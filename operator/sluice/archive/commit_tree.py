@@ -29,10 +29,10 @@ def explain_lost_commit(error: DamagedArchiveError, last_lost: int | None = None
         " spec.keep. "
     )
     return DamagedArchiveError(
-        f"{error}. If you have no copy of the object, the archive can only be read in part. {later or ''}To use only"
-        " the records that were archived before the loss, copy the prefix to a new prefix without the commits and"
-        " summaries from that number onward, and apply the Archive again with the new URL. The copy won't contain"
-        " anything that was archived later, so keep the original"
+        f"{error}. If you have no copy of the object, the archive can only be read in part. {later or ''}To use only "
+        "the records that were archived before the loss, copy the prefix to a new prefix. Leave out the commits and "
+        "summaries from the lost object's number onward. Then apply the Archive again with the new URL. The copy "
+        "won't contain anything that was archived later, so keep the original"
     )
 
 

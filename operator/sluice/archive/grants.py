@@ -240,9 +240,9 @@ async def require_one_grant(repository: ArchiveRepository, ranges: Mapping[Parti
 
 def _refuse_whole_range() -> GrantTooLargeError:
     return GrantTooLargeError(
-        "the workers have to scan the whole range before they copy it, but the range is spread over more objects than"
-        " they can be given access to at one time. Choose a shorter range or fewer partitions. Or copy the range into"
-        " a topic first, and replay from that topic"
+        "the workers have to scan the whole range before they copy it, but Sluice can't give them access to that "
+        "many archive objects at the same time. Choose a shorter range or fewer partitions. Or copy the range into a "
+        "topic first, and replay from that topic"
     )
 
 

@@ -186,7 +186,7 @@ async def _find_blocking_objects(repository: ArchiveRepository) -> dict[str, str
                 continue
         return blocking  # the checks meet any other error again
     raise DamagedArchiveError(
-        f"too many objects can't be decrypted to list them all. One example: {[*blocking.values()][-1]}"
+        f"too many objects can't be decrypted, so they aren't all listed. One example: {[*blocking.values()][-1]}"
     )
 
 
@@ -403,8 +403,8 @@ class _Verifier:
             if decode_summary(self._catalog.commit_chain.objects.open(name, data)) == expected:
                 return
         message = (
-            f"the summary object {name} doesn't match the archive commits that it summarizes; delete the object, which"
-            " doesn't lose any data"
+            f"the summary object {name} doesn't match the archive commits that it summarizes; delete the summary "
+            "object; no data is lost if you do"
         )
         found.note(ArchiveFinding(name, message))
 
@@ -425,9 +425,9 @@ class _Verifier:
         self._result.point_ms = commit.point.time_ms
         finding = ArchiveFinding(
             commit_name(commit.number),
-            "Kafka had these offsets at the newest restore point, but they are missing from the archive; check that"
-            " the archive writer is running and keeping up, and verify again after its next restore point and its next"
-            " full copy of the topic",
+            "Kafka had these offsets at the newest restore point, but they are missing from the archive; check that "
+            "the archive writer is running and keeping up, and verify again after it has created a new restore point "
+            "and a new full copy of the topic",
         )
         for topic in commit.point.topics:
             extents = await self._catalog.extents(topic.topic_id, as_of=commit.number)
@@ -470,9 +470,11 @@ def _check_batches(chunk: Chunk, data: memoryview) -> None:
             offset = batch.next_offset
         inside = [batch for batch in batches if chunk.first <= batch.base_offset and batch.next_offset <= chunk.end]
         if not sum(batch.records for batch in inside) <= chunk.records <= (count := sum(b.records for b in batches)):
-            raise CorruptBatchError(f"the commit counts {chunk.records}, and the batches {count}")
+            raise CorruptBatchError(
+                f"the archive commit lists a record count of {chunk.records}, but the batches contain {count}"
+            )
         if any(batch.records and batch.max_timestamp > chunk.max_ms for batch in inside):
-            raise CorruptBatchError("a batch has a later timestamp than its commit records")
+            raise CorruptBatchError("a batch has a later timestamp than the newest one listed in its archive commit")
     except CorruptBatchError as error:
         raise DamagedArchiveError(
             f"the object {chunk.pack.name} hasn't been changed since it was written, but its records are invalid"

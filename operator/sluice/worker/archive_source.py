@@ -107,7 +107,7 @@ class ArchiveSource:
             self._loader.drop()
             return
         if self._erasures not in (None, grant.erasures):
-            raise DoubtError("a key was erased from the archive, so the records that were read ahead are read again")
+            raise DoubtError("a key was erased from the archive, so the worker reads its prefetched records again")
         self._file_bytes, self._grant, self._erasures = data, grant, grant.erasures
         self._loader.use(grant)
 
@@ -140,9 +140,9 @@ class ArchiveSource:
                 missing.append((want.place, MissingOffsets(sys.maxsize, _GONE)))
             elif self._deleted.get(want.place) == offset:
                 self.waits_for = (
-                    f"Kafka has deleted offset {offset} of {want.place}, and the archive doesn't contain that offset"
-                    " or record it as a gap yet. Check the Archive's status to see whether the archive writer is"
-                    " running"
+                    f"Kafka has deleted offset {offset} of {want.place}, but the archive doesn't contain that offset "
+                    "yet, and doesn't list it as a gap. Check the Archive's status to see whether the archive writer "
+                    "is running"
                 )
             else:
                 live.append(want)

@@ -141,7 +141,7 @@ def make_batches(*offsets: int, **choices) -> list[bytes]:
         ([*make_batches(36, 37), b"more"], "incomplete"),
         (make_batches(37, 36), "offset 36 is out of place"),
         (make_batches(36, 38), "offset 38 is out of place"),
-        (make_batches(36), "the commit counts 2, and the batches 1"),
+        (make_batches(36), "record count of 2, but the batches contain 1"),
         (make_batches(36, 37, attributes=0x20), "marker"),
         ([*make_batches(36), make_batch([ArchivedRecord(None, b"v", 6, (), 37)])], "has a later timestamp than"),
     ],

@@ -212,8 +212,8 @@ async def _print_topic(
         ranges[place] = first, stop
         lacks += [f"{where}: {lack}" for lack in _describe_lacks(extent, checked, stop)]
         lacks += [
-            f"{where}: offsets {max(first, gap.first)} to {min(stop, gap.end) - 1} are read from a later copy of the"
-            " partition, and Kafka may have removed tombstones before that copy was made"
+            f"{where}: offsets {max(first, gap.first)} to {min(stop, gap.end) - 1} come from a copy of the partition "
+            "that was archived later. Kafka may already have removed tombstones from these offsets by then"
             for gap in missed
             if gap.place == place and max(first, gap.first) < min(stop, gap.end)
         ]

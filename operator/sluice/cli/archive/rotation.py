@@ -96,9 +96,9 @@ async def _rotate_in_secret(kube: Kube, archive: Archive, file: Path, seconds: i
         )
     if new not in root.fingerprints.values():
         fail(
-            f"{file} already exists, but its key isn't in Secret {name}. Sluice doesn't overwrite the file, so specify"
-            " a new file. Or, if a tool that manages the Secret has removed the new key, add the key to that tool's"
-            " source"
+            f"{file} already exists, but its key isn't in Secret {name}. Sluice doesn't overwrite the file, so "
+            "specify a new file. Or, if a tool that manages the Secret has removed the new key, add the key to that "
+            "tool's source"
         )
     if new != root.name:
         print(

@@ -86,7 +86,9 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
         if state != before:
             await scan.store({"retention": {"delay": None, **state.manifest()}})
         left = await self._deletions.advance(scan, state.checked_at)
-        stays = ". ".join(filter(None, (refusal and f"{refusal}. Until then {keep} counts", state.delay, left)))
+        stays = ". ".join(
+            filter(None, (refusal and f"{refusal}. Until then, records are kept for {keep}", state.delay, left))
+        )
         message = stays or describe_kept_for_points(catalog.amendments.expiry)
         condition = make_condition(
             self.conditions[0], not stays, Reason.EXPIRY_DELAYED if stays else Reason.KEPT, message

@@ -174,9 +174,10 @@ async def _begin_replacement(scan: ArchiveScan, text: str) -> KeyReplacement:
         await keyrings.replace_index_key(max(await keyrings.index_keys()))
         gone = format_time(add_keep(now + EXPIRY_SLACK, find_keep_in_force(scan.archive)))
         message = (
-            "new archive commits are encrypted with a new index key. The old index key can't decrypt records, but it"
-            f" can still decrypt the names, offsets and times in earlier commits until these expire at {gone}, or"
-            " later if restore points need their records. It can decrypt earlier amendments permanently"
+            "new archive commits are encrypted with a new index key. The old index key can't decrypt records, but it "
+            f"can still decrypt the names, offsets and times in earlier commits. Those commits expire at {gone}, or "
+            "later if restore points need their records. Earlier amendment objects always remain readable with the "
+            "old key"
         )
         return await _complete_replacement(scan, state, message)
     names = _list_topic_names(scan, request, text)

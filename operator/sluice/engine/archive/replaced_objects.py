@@ -61,9 +61,9 @@ class ReplacedObjectsStep(ReportingStep[Archive, ArchiveScan]):
                 raise
             known.is_over = True
             known.refusal = (
-                "Sluice can't delete the old copies of records that were rewritten for an Erasure or for new"
-                " encryption keys, so they remain in the bucket. Set spec.storage.operatorSecretName to credentials"
-                f" with permission to delete objects: {error}"
+                "Sluice can't delete the old copies of records that were rewritten for an Erasure or for new "
+                "encryption keys, so they remain in the bucket. Set spec.storage.operatorSecretName to a Secret "
+                f"whose credentials may delete objects. The error was: {error}"
             )
         except NameTakenError:
             pass  # a Job has added an amendment, so the next pass begins again

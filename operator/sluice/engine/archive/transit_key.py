@@ -133,8 +133,8 @@ async def _destroy_versions(scan: ArchiveScan, version: int) -> None:
     keyrings = scan.repository.keyrings
     await keyrings.destroy_versions(version)
     message = (
-        f"all keyrings are now encrypted with version {version} of the transit key. Sluice has destroyed the older"
-        " versions, which could decrypt the encryption keys of erased, expired or re-encrypted records"
+        f"all keyrings are now encrypted with version {version} of the transit key. Sluice has destroyed the older "
+        "versions, which gave access to the keys of erased, expired or re-encrypted records"
     )
     await _report(scan, AuditFact.ROOT_KEY_VERSIONS_DESTROYED, version, message)
     await keyrings.complete_destruction(version)

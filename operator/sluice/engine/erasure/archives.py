@@ -108,7 +108,7 @@ class ErasureArchives:
             return [
                 Copy(
                     where="an Archive",
-                    why="Sluice couldn't read the archive, which may have started to archive the topic",
+                    why="Sluice couldn't read the archive to check whether it now contains the topic",
                 )
             ]
         reached = {entry.archive_id for entry in self.erasure.status.archives}

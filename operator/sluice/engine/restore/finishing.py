@@ -201,8 +201,9 @@ async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]
             await set_placeholder(admin, login, ObservedUser(frozenset(), passwords.get(login, {}), {}))
     if revoked and not (cluster.spec.keys is not None if external else cluster.status.logins):
         why = (
-            f"the credentials of {name_items('user', sorted(revoked))} were revoked, but without spec.keys this"
-            " cluster would accept revoked credentials from a backup. In the MessagingCluster's spec, set keys: {}"
+            f"the credentials of {name_items('user', sorted(revoked))} were revoked, but without spec.keys this "
+            "cluster would accept them again if they were restored from a backup. In the MessagingCluster's spec, "
+            f"set keys: {{}}"
         )
         if cluster.spec.restore_from is not None:
             raise block_restore(why)

@@ -171,8 +171,8 @@ def _warn_of_archive(
     warnings = []
     if newer := sorted(name for id_, name in names.items() if id_ not in restored and is_restorable(name)):
         warnings.append(
-            f"Sluice doesn't restore {name_items('topic', newer)}, which the archive has only from after the restore"
-            " point"
+            f"Sluice doesn't restore {name_items('topic', newer)}, which the archive didn't contain yet at the "
+            "restore point"
         )
     if (own := archive.spec.cluster_ref.name) != current.cluster.name:
         warnings.append(

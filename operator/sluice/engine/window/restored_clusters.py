@@ -50,8 +50,8 @@ async def _replace(context: Context, window: DeletedTopic, topic_id: str) -> Out
         )
         await WindowJournal(context, cluster, admin).forget_offsets(window)
     message = (
-        f"topic {window.spec.topic_name} was restored from an archive, and has the id {topic_id} now. {KIND}"
-        f" {body['metadata']['name']} replaces this one"
+        f"topic {window.spec.topic_name} was restored from an archive, and now has the id {topic_id}. This object is "
+        f"replaced by {KIND} {body['metadata']['name']}"
     )
     context.events.publish(window, "Normal", "Replaced", message)
     return await close_window(context, window)

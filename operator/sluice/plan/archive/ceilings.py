@@ -77,7 +77,7 @@ def _list_ceilings(cluster: Cluster, parts: Iterable[Mapping[str, Any]]) -> Iter
 def describe_broken_ceiling(archive: Key, name: str) -> str:
     """The message for a topic whose archived records stay beyond its ``atMost``."""
     return (
-        f"{archive} contains records of topic {name} that are kept for longer than the atMost of the topic's retention"
-        " class, because they were archived before that limit applied, or because they can't expire. They are deleted"
-        " when the Archive's keep period ends. To delete them earlier, lower the Archive's spec.keep"
+        f"{archive} contains records of topic {name} that are kept for longer than the atMost of the topic's "
+        "retention class. Either they were archived before that limit applied, or their expiry is blocked. They are "
+        "deleted when the Archive's keep period ends. To delete them earlier, lower the Archive's spec.keep"
     )

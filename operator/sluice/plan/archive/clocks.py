@@ -11,8 +11,8 @@ from sluice.plan.text import format_count
 MOST_SKEW_MS: Final = 120_000
 """Clocks that differ by more count as wrong."""
 _REMEDY: Final = (
-    "Correct the clock of the Kubernetes node that runs the archive writer or the operator, whichever is wrong. A"
-    " running writer then returns to the correct time automatically within a few minutes"
+    "Check the clocks of the Kubernetes nodes that run the archive writer and the operator, and correct the one that "
+    "is wrong. A running writer then returns to the correct time automatically within a few minutes"
 )
 
 
@@ -71,9 +71,9 @@ def explain_clock_skew(
         )
     if is_writer_behind:
         return (
-            f"the timestamps of new archive commits are {_format_skew(now_ms - head.time_ms)} behind the operator's"
-            " clock. Correct the clock of the Kubernetes node that runs the archive writer or the operator, whichever"
-            " is wrong"
+            f"the timestamps of new archive commits are {_format_skew(now_ms - head.time_ms)} behind the operator's "
+            "clock. Check the clocks of the Kubernetes nodes that run the archive writer and the operator, and "
+            "correct the one that is wrong"
         )
     return head.stuck.get(WRITER_CLOCK)
 

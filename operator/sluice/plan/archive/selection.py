@@ -19,8 +19,8 @@ from sluice.plan.topic_policy import TopicPolicy
 
 SELECTOR_OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
 _WAS_LEFT_OUT: Final = (
-    "it was excluded from the archive at the time when its Topic object was deleted. To archive it, apply a Topic that"
-    " allows archiving"
+    "it was excluded from the archive at the time its Topic object was deleted. To archive it, apply a Topic that "
+    "allows archiving"
 )
 _MOST_NAME_BYTES: Final = 500_000
 """Of the names in a status. Kubernetes stores objects of up to 1.5 MB."""

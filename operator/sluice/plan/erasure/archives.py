@@ -29,9 +29,8 @@ def is_only_hiding(status: ErasureStatus) -> bool:
 
 
 _EXCEPTION: Final = (
-    "The exception is a copy in a pack that the archive writer uploaded but never committed because it was"
-    " interrupted. Sluice never returns such a copy, but the root key may be able to decrypt it until that pack"
-    " expires"
+    "The exception is a copy that an interrupted archive writer uploaded but never committed. Sluice never returns "
+    "such a copy, but the root key may be able to decrypt it until the uploaded object expires"
 )
 
 
@@ -83,8 +82,8 @@ def describe_archive(entry: ErasureInArchive) -> str:
         return f"Sluice can't confirm that Archive {entry.name} hides the key. Erase the key again"
     if date is None:
         return (
-            f"{hides}, but Sluice can't promise a date from which its root key can no longer decrypt these records:"
-            f" {entry.note}"
+            f"{hides}, but its root key may still decrypt these records, and Sluice can't promise a date when that "
+            f"will end: {entry.note}"
         )
     note = f": {entry.note}" if entry.note else ""
     return f"{hides}. From {date} onward, not even its root key can decrypt these records{note}. {_EXCEPTION}"
@@ -97,7 +96,7 @@ def describe_result(result: ErasureResult, status: ErasureStatus) -> str:
 
 def archived_only_result(name: str, plan: ErasurePlan, now: datetime) -> ErasureResult:
     """The result for Kafka, if only archives have the key."""
-    message = f"Kafka had no record with this key in a topic {name} at {format_time(plan.searched_at)}"
+    message = f"Kafka had no record with this key in a topic named {name} at {format_time(plan.searched_at)}"
     return ErasureResult(phase=ErasurePhase.ERASED, at=now, message=message)
 
 

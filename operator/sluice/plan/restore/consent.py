@@ -124,9 +124,9 @@ def warn_of_known_damage(plan: RestorePlan, coverage: Mapping[str, TopicCoverage
         return []
     return [
         (
-            f"a verification found damaged objects that contain records of {describe_partitions(places)}. Unless you"
-            " put these objects back from a copy of the bucket, the restore will stop at them until you list them in"
-            " spec.restoreFrom.allowMissing"
+            f"a verification found damaged objects that contain records of {describe_partitions(places)}. Put these "
+            "objects back from a copy of the bucket. Otherwise, the restore will pause when it reaches them, until "
+            "you list them in spec.restoreFrom.allowMissing"
         )
     ]
 

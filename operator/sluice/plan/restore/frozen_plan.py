@@ -373,8 +373,8 @@ def _warn_of_coverage(
         later = format_count(sum(of.later for _, of in covered), "offset")
         ids = join_some([f"{topic.source_id} for {topic.name}" for topic in topics if topic.name in names])
         warnings.append(
-            f"the archive contains {later} of {name_items('topic', names)} after the restore point, which aren't"
-            f" restored. To copy the records with timestamps from {format_ms(point_ms)} onward, replay them from that"
-            f" time, with the topic's old id in source.archive.topicId: {ids}"
+            f"the archive contains {later} of {name_items('topic', names)} after the restore point. These offsets "
+            f"aren't restored. To copy the records with timestamps from {format_ms(point_ms)} onward, replay them "
+            f"from that time, with the topic's old id in source.archive.topicId: {ids}"
         )
     return warnings

@@ -94,7 +94,8 @@ def find_room_wait(plan: RestorePlan, disks: Sequence[LogDir], waited: timedelta
     if waited < _TIERING_PATIENCE:
         return RoomWait(f"{stopped}. They will continue when Kafka has moved segments to tiered storage", False)
     return RoomWait(
-        f"{stopped}, and tiered storage isn't freeing any. Check the brokers' logs for failed uploads. {remedy}", True
+        f"{stopped}, and tiered storage isn't freeing any space. Check the brokers' logs for failed uploads. {remedy}",
+        True,
     )
 
 

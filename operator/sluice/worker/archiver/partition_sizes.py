@@ -31,7 +31,7 @@ async def read_partition_sizes(
         try:
             response = await admin.read(request, f"disks of broker {leader}", node=leader)
         except KafkaError as error:
-            log.debug("the restore point lacks sizes of partitions: %s", error.message)
+            log.debug("the restore point doesn't include the partition sizes: %s", error.message)
             return
         for topic in (topic for folder in response.results for topic in folder.topics):
             for replica in (partition for partition in topic.partitions if not partition.is_future_key):

@@ -189,7 +189,11 @@ class WriterSession:
         try:
             await self._admin.alter_group_offsets(self._assignment.group, offsets)
         except KafkaError as error:
-            log.warning("topics that wait for the archive keep their records longer: %s", error.message)
+            log.warning(
+                "the archive writer couldn't commit its offsets, so topics that wait for it keep their records "
+                "longer: %s",
+                error.message,
+            )
 
     async def _explain_standstills(self, partitions: Sequence[FollowedPartition]) -> None:
         offsets = {partition.name: partition.position.offset for partition in partitions if partition.readable}

@@ -143,7 +143,9 @@ class RestoreSource:
             return next_one
         (_, first, end, data), kept = next_one
         if not first <= offset < end:
-            raise DoubtError(f"{partition.place}: offset {offset} is wanted, but {first} to {end - 1} were read")
+            raise DoubtError(
+                f"{partition.place}: offset {offset} was requested, but offsets {first} to {end - 1} were read"
+            )
         rest = data[find_batches(data, offset, end, len(data))[0] :] if offset > first else data
         following = bisect_right(partition.bookmarks, offset)
         if following < len(partition.bookmarks) and partition.bookmarks[following] < end:
@@ -166,7 +168,9 @@ class RestoreSource:
             await asyncio.sleep(_AMENDMENTS_SECONDS)
             now, before = await self._read_amendments(), self._amendments
             if (now.erased, now.expiry) != (before.erased, before.expiry):
-                raise DoubtError("a key was erased from the archive or commits have expired, so it is read again")
+                raise DoubtError(
+                    "a key was erased from the archive or commits have expired, so the worker reads the archive again"
+                )
 
     async def _read_amendments(self) -> Amendments:
         """The present amendments, by one request if there is no new one."""
@@ -307,7 +311,10 @@ class RestoreSource:
         """Raise `DoubtError` if the archive was amended, since expiry and Erasures delete objects by right."""
         if not self._damaged.issuperset(damaged.objects):
             if (await self._read_amendments()).count != self._amendments.count:
-                raise DoubtError(f"{damaged.objects[0]} is gone and the archive was amended, so it is read again")
+                raise DoubtError(
+                    f"{damaged.objects[0]} no longer exists and the archive has changed, so the worker reads the "
+                    "archive again"
+                )
             self._damaged.update(damaged.objects)
 
     async def _retry_damaged(self) -> None:

@@ -230,7 +230,7 @@ async def test_a_base_that_may_lack_the_tombstones_of_earlier_records_is_told(ar
     await archive.catalog.amend(ArchiveExpiry(2))
     code, offsets, told = await read_offsets()
     assert (code, offsets) == (3, [0, 1, 3])
-    assert "orders-0: offsets 1 to 3 are read from a later copy" in told
+    assert "orders-0: offsets 1 to 3 come from a copy of the partition that was archived later" in told
 
 
 async def test_topics_of_one_name_are_never_mixed(archive):

@@ -307,7 +307,7 @@ async def test_each_certificate_excepts_a_pack_whose_record_no_commit_has():
     assert (await follow(world, key))["destroyed"]
     assert await list_open(world) == [False, True]
     first, last = (one["message"] for one in list_certificates(world))
-    assert all("the archive writer uploaded but never committed" in message for message in (first, last))
+    assert all("an interrupted archive writer uploaded but never committed" in message for message in (first, last))
     await pass_days(world, 14)
     assert await list_open(world) == [False, False]
 

@@ -182,7 +182,7 @@ async def test_a_shorter_keep_needs_its_consent():
     world.put_archive(keep="1d", allowShorterKeep="2d")
     await pass_days(world, 3)
     assert await read_values(world, orders) == [b"old"]
-    assert "set spec.allowShorterKeep: 1d. Until then 10d counts" in world.message(ARCHIVE, ON_TIME)
+    assert "set spec.allowShorterKeep: 1d. Until then, records are kept for 10d" in world.message(ARCHIVE, ON_TIME)
     world.put_archive(keep="1d", allowShorterKeep="24h")
     await pass_days(world, 1)
     assert await read_values(world, orders) == []
@@ -198,7 +198,7 @@ async def test_an_archive_that_is_applied_anew_with_a_shorter_keep_needs_the_con
     world.put_archive(keep="1d")
     await pass_days(world, 3)
     assert await read_values(world, orders) == [b"old"]
-    assert "set spec.allowShorterKeep: 1d. Until then 10d counts" in world.message(ARCHIVE, ON_TIME)
+    assert "set spec.allowShorterKeep: 1d. Until then, records are kept for 10d" in world.message(ARCHIVE, ON_TIME)
 
 
 async def test_a_shorter_keep_without_consent_shortens_no_lock():

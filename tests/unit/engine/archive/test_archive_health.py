@@ -73,7 +73,7 @@ async def test_a_commit_in_the_future_is_not_ready_and_the_writer_is_told_to_lea
     await go_on(world, archive)
     assert world.condition(archive) == ("False", "ClockSkew")
     assert world.message(archive).startswith(
-        "the archive's latest timestamps are 3 days ahead of the operator's clock. Correct the clock"
+        "the archive's latest timestamps are 3 days ahead of the operator's clock. Check the clock"
     )
     assert read_topics(world).future_ms == future.time_ms
     await commit(world)

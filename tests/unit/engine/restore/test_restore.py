@@ -182,7 +182,7 @@ async def test_without_a_lost_commit_the_point_before_is_restored_as_the_message
     await lose_everything(world)
     message = (await advance(world, 2))["message"]
     assert f"{first} is missing" in message
-    assert "without the commits and summaries from that number on" in message
+    assert "Leave out the commits and summaries from the lost object's number onward" in message
     for name in later:
         world.bucket().lose(name)
     await lose_kubernetes(world)

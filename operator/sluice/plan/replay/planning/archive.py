@@ -37,8 +37,8 @@ def describe_missing_topic(archive: Key, name: str, asked: str | None, ids: Sequ
     """The message for a topic that `choose_incarnation` doesn't find."""
     if ids:
         return (
-            f"{archive} doesn't contain a topic {name} with the id {asked}, only with {name_items('id', ids[::-1])}."
-            " Create a ReplayJob with one of these in spec.source.archive.topicId, or without that field"
+            f"{archive} doesn't contain a topic {name} with the id {asked}, only with {name_items('id', ids[::-1])}. "
+            "Create a ReplayJob with one of these ids in spec.source.archive.topicId, or without that field"
         )
     return (
         f"{archive} doesn't contain topic {name}. Add the topic to the Archive's spec.topics, or create another"
@@ -49,11 +49,11 @@ def describe_missing_topic(archive: Key, name: str, asked: str | None, ids: Sequ
 def describe_unrecorded_loss(archive: str, name: str, numbers: Sequence[int]) -> str:
     """The message for partitions in which an archive still has records that Kafka has lost."""
     return (
-        f"Kafka has lost records of topic {name} in {name_items('partition', [str(n) for n in numbers])}, for example"
-        f" in an unclean leader election. Archive {archive} still contains these records, at offsets that Kafka reuses"
-        " for new records. The replay will be planned after the archive writer has recorded the loss. If this takes"
-        " long, check that the Archive is Ready and selects the topic, or create a ReplayJob without"
-        " spec.source.archive"
+        f"Kafka has lost records of topic {name} in {name_items('partition', [str(n) for n in numbers])}, for example "
+        f"in an unclean leader election. Archive {archive} still contains these records, at offsets that Kafka reuses "
+        "for new records. The replay will be planned after the archive writer has recorded the loss. If this takes "
+        "too long, check that the Archive is Ready and selects the topic, or create a ReplayJob without "
+        "spec.source.archive"
     )
 
 
@@ -195,8 +195,8 @@ def _explain_earlier(name: str, asked: Mapping[int, AskedBounds], archived: Sour
             f" {earlier[-1].topic_id} up to {format_ms(point)}, and then the id {own.topic_id} from that time onward"
         )
     return (
-        f"the range also includes records of {_describe_others(name, earlier)}, but a replay can read only one of"
-        f" these topics. {steps}, each with its id in spec.source.archive.topicId"
+        f"the range also includes records of {_describe_others(name, earlier)}, but a replay can read only one of "
+        f"these topics. {steps}. For each replay, set the id in spec.source.archive.topicId"
     )
 
 
