@@ -72,7 +72,7 @@ class TopologySpreadConstraint(Passed):
 
     max_skew: int = Field(description="Largest permitted difference between the numbers of pods in two domains.")
     topology_key: str = Field(
-        description="Label of Kubernetes nodes. Each of its values is a domain over which pods are spread."
+        description="Key of a node label. Nodes with the same value form a domain, and pods are spread over the domains."
     )
     when_unsatisfiable: str = Field(description="`DoNotSchedule` or `ScheduleAnyway`.")
     label_selector: LabelSelector | None = Field(
@@ -80,7 +80,7 @@ class TopologySpreadConstraint(Passed):
     )
     match_label_keys: list[str] = Field(
         default_factory=list,
-        description="Keys of labels. Only pods that have the same values in these labels as this pod are counted.",
+        description="Keys of pod labels. A pod is counted only if its values for these labels match this pod's.",
     )
     min_domains: int | None = Field(
         default=None, description="Minimum number of domains (values of `topologyKey`) over which pods are spread."
@@ -96,7 +96,7 @@ class IPBlock(Passed):
     """A range of addresses."""
 
     cidr: str = Field(description="Range of IP addresses, such as `10.0.0.0/8`.")
-    except_: list[str] = Field(alias="except", default_factory=list, description="Ranges in `cidr` that are excluded.")
+    except_: list[str] = Field(alias="except", default_factory=list, description="IP ranges to exclude from `cidr`.")
 
 
 class NetworkPolicyPeer(Passed):

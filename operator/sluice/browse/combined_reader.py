@@ -83,7 +83,8 @@ class CombinedReader:
         for session, error in errors.items():
             if not is_denied(error):
                 self.failures.append(
-                    f"the data that only {session.identity} can see is missing: {session.describe_error(error)}"
+                    f"the output is missing the data that only {session.identity} can see: "
+                    f"{session.describe_error(error)}"
                 )
         return {session: answers[session] for session in shares if session in answers}
 

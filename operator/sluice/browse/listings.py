@@ -110,8 +110,8 @@ async def describe_group(sources: ListingSources, name: str, body: Body | None) 
             cause = "Kafka has no such group" if name in facts.memberships else await sources.explain_absence()
             raise BrowseError(
                 f"no ConsumerGroup object was found for group {name}, and {cause}. To see the groups, run kubectl "
-                "sluice group list. Specify the namespace with -n, even if the group ID contains a slash, or "
-                "generate an object for the group with kubectl sluice import CLUSTER"
+                "sluice group list. If the object is in another namespace, use -n, because a slash is read as part "
+                "of the group ID. You can also generate an object for the group with kubectl sluice import CLUSTER"
             )
         sources.note_missing_objects("ConsumerGroup")
         if kafka is not None:  # only a ConsumerGroup would tell of offsets that Kafka hides

@@ -147,7 +147,9 @@ async def _find_hidden_offsets(
     facts.hidden = doubtful
     if doubtful:
         names, topics = (tuple(sorted(set(side))) for side in zip(*doubtful, strict=True))
-        sources.note_denial(KafkaRight("Describe", "Group", names, topics), "the lag there is unknown")
+        sources.note_denial(
+            KafkaRight("Describe", "Group", names, topics), "the lag of those groups on those topics is unknown"
+        )
 
 
 async def _read_next_records(
@@ -183,8 +185,8 @@ async def _read_next_records(
         sources.note_denial(lacking, f"the lag in {name_items('partition', [*map(str, places)])} is unknown: {doubt}")
     if others := sorted({str(place) for place, _ in facts.unread if place.topic not in denied}):
         sources.note_gap(
-            f"the lag in {name_items('partition', others)} is unknown: {doubt}. Sluice couldn't read them, or had"
-            f" already read its limit of {MOST_BATCHES} partitions"
+            f"the lag in {name_items('partition', others)} is unknown: {doubt}. Sluice couldn't read those offsets to "
+            f"check, or had already reached its limit of {MOST_BATCHES} partitions"
         )
 
 

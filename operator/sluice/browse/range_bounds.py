@@ -108,8 +108,8 @@ async def narrow_range(
         found = found.with_note(warn_of_undated_range(_name_partitions(undated)))
     if unread:
         found = found.with_note(
-            "the search read one hour of timestamps past the end of the range, to catch late records. To find "
-            "records that arrived even later, use --read-to-end"
+            "to catch records that arrived late, the search continued until timestamps were one hour past the end of "
+            "the range. To find records that arrived even later, use --read-to-end"
         )
     return found
 

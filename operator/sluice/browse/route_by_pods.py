@@ -109,7 +109,7 @@ class PodRoute:
                     "reached from here"
                 ) from error
             self._last_break = self._last_break or "the pod can't be reached"
-            why = f"it doesn't exist now. {_RESTARTING}" if isinstance(error, NotFoundError) else error
+            why = f"the pod doesn't exist at the moment. {_RESTARTING}" if isinstance(error, NotFoundError) else error
             raise ConnectionError(f"the port-forward to pod {pod} failed: {why}") from error
         self._tunnels.add(tunnel)
         tunnel.add_done_callback(self._note_end)
@@ -145,9 +145,10 @@ class PodRoute:
             if error.code == 401:
                 raise
             raise NoRouteError(
-                "a port-forward needs the names of the brokers' pods. If Sluice runs the cluster, ask for permission "
-                "to get the MessagingCluster, and for the verbs get and create on pods/portforward in namespace "
-                f"{self._cluster.namespace}. Otherwise run the command where the brokers can be reached"
+                "a port-forward isn't possible, because the names of the brokers' pods are unknown. If Sluice runs "
+                "the cluster, ask for permission to get the MessagingCluster, and for the verbs get and create on "
+                f"pods/portforward in namespace {self._cluster.namespace}. Otherwise run the command where the "
+                "brokers can be reached"
             ) from error
         except LookupError as error:
             raise NoRouteError(error.args[0]) from error

@@ -82,7 +82,7 @@ async def _read_subjects(
             "object"
         )
     if registry.get("secretName"):
-        raise RegistryError("needs a Secret that only the operator uses")
+        raise RegistryError("requires credentials from a Secret that only the operator uses")
     async with connect_by_http(RegistryAccess(registry["url"])) as send:
         client = RegistryClient(partial(RegistryPace().send, send), {}, lambda _: None, str)
         values = await client.read_subject(spec.subject_for(place.name))

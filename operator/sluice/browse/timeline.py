@@ -107,8 +107,8 @@ async def _read_once(
     newest = max((time for curve in curves.values() for _, time in curve.points), default=None)
     if newest == plan.LAST_MS:
         notes.append(
-            f"records with timestamps after {format_ms(newest)} are counted at that time. Check that producers "
-            "set timestamps in milliseconds"
+            f"records with timestamps after {format_ms(newest)} are shown as if they had that timestamp. Check that "
+            "producers set timestamps in milliseconds"
         )
     elif newest is not None and not any(counts):
         notes.append("the topic's records are outside this range: leave out --from and --to to see them")
@@ -155,7 +155,9 @@ class _OffsetCounter:
             if number in self._errors:
                 self.left_out.setdefault(self._session.describe_error(self._errors[number]), []).append(str(number))
             elif number not in curves and (ends[number].offset or 0) > (starts[number].offset or 0):
-                self.left_out.setdefault("Kafka finds no record with a timestamp there", []).append(str(number))
+                self.left_out.setdefault("Kafka's lookup by time returned no record with a timestamp", []).append(
+                    str(number)
+                )
         if written != ends and await self._is_pinned(written):
             self.notes.append(
                 "records after the start of an open transaction aren't counted until the transaction finishes"

@@ -54,8 +54,8 @@ class MarkSources:
         """Read all sources at once."""
         await asyncio.gather(
             self._attempt("groups", self._read_groups()),
-            self._attempt("replays whose ReplayJobs are gone", self._read_entries(LEDGER)),
-            self._attempt("the positions in snapshots", self._read_entries(SNAPSHOTS)),
+            self._attempt("replays whose ReplayJobs were deleted", self._read_entries(LEDGER)),
+            self._attempt("the offsets saved in snapshots", self._read_entries(SNAPSHOTS)),
             *(self._attempt(f"{kind}s", self._read_objects(kind)) for kind in self._objects),
         )
         await self._attempt("groups", self._find_hidden_groups())

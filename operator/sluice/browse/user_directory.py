@@ -107,7 +107,7 @@ def _find_obstacle(user: Body) -> str | None:
     if not works or "deletionTimestamp" in user["metadata"]:
         return "isn't Ready"
     if (kind := user["spec"].get("authentication")) in ("ServiceAccount", "OIDC", "External"):
-        return f"has authentication {kind}, and needs --config"
+        return f"uses {kind} authentication, and needs --config"
     return None
 
 

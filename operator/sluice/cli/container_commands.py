@@ -18,15 +18,21 @@ def operator() -> None:
 
 
 def replay_worker(
-    plan: Annotated[Path, typer.Option(help="File with the replay's frozen plan.")],
-    credentials: Annotated[Path, typer.Option(help="Folder with credentials.")],
-    shard: Annotated[int, typer.Option(help="Shard of the plan for this worker.", envvar="JOB_COMPLETION_INDEX")],
+    plan: Annotated[Path, typer.Option(help="File that contains the replay's plan.")],
+    credentials: Annotated[Path, typer.Option(help="Directory that contains the worker's credentials.")],
+    shard: Annotated[
+        int, typer.Option(help="Number of the plan's shard that this worker processes.", envvar="JOB_COMPLETION_INDEX")
+    ],
     pace: Annotated[
-        Path | None, typer.Option(help="File with the replay's pace, which may change while it runs.")
+        Path | None, typer.Option(help="File that sets the replay's speed. It may change while the worker runs.")
     ] = None,
-    plan_sha256: Annotated[str | None, typer.Option(help="SHA-256 that the plan must have.")] = None,
-    grant: Annotated[Path | None, typer.Option(help="File with access to an archive, renewed while it runs.")] = None,
-    archive: Annotated[Path | None, typer.Option(help="Folder with a restore's bucket and root key.")] = None,
+    plan_sha256: Annotated[str | None, typer.Option(help="Expected SHA-256 hash of the plan.")] = None,
+    grant: Annotated[
+        Path | None, typer.Option(help="File that grants access to an archive. It is renewed while the worker runs.")
+    ] = None,
+    archive: Annotated[
+        Path | None, typer.Option(help="Directory that contains the bucket settings and the root key for a restore.")
+    ] = None,
 ) -> None:
     """Run one worker of a replay or a restore, to the end of its shard."""
     from sluice.worker.process import main
@@ -35,11 +41,13 @@ def replay_worker(
 
 
 def archive_worker(
-    plan: Annotated[Path, typer.Option(help="File with the writer's assignment.")],
-    credentials: Annotated[Path, typer.Option(help="Folder with Kafka's credentials.")],
-    topics: Annotated[Path, typer.Option(help="File with topics and keys, which may change while it runs.")],
-    bucket: Annotated[Path | None, typer.Option(help="Folder with the bucket's credentials.")] = None,
-    plan_sha256: Annotated[str | None, typer.Option(help="SHA-256 that the assignment must have.")] = None,
+    plan: Annotated[Path, typer.Option(help="File that contains the archive writer's assignment.")],
+    credentials: Annotated[Path, typer.Option(help="Directory that contains the credentials for Kafka.")],
+    topics: Annotated[
+        Path, typer.Option(help="File that lists the topics and encryption keys. It may change while the writer runs.")
+    ],
+    bucket: Annotated[Path | None, typer.Option(help="Directory that contains the credentials for the bucket.")] = None,
+    plan_sha256: Annotated[str | None, typer.Option(help="Expected SHA-256 hash of the assignment.")] = None,
 ) -> None:
     """Run the writer of an Archive, until it is stopped."""
     from sluice.worker.archiver.process import main
@@ -48,8 +56,8 @@ def archive_worker(
 
 
 def archive_maintenance(
-    access: Annotated[Path, typer.Option(help="File with the bucket, its credentials and the root key.")],
-    task: Annotated[Path, typer.Option(help="File with the task, such as a verification.")],
+    access: Annotated[Path, typer.Option(help="File that specifies the bucket, its credentials and the root key.")],
+    task: Annotated[Path, typer.Option(help="File that describes the task, such as a verification.")],
 ) -> None:
     """Run a maintenance task of an Archive."""
     from sluice.worker.archiver.maintenance import main

@@ -31,11 +31,14 @@ _REMEDIES: Final = {
     (
         "-w",
         "--watch",
-    ): "This flag works with status, list, show and timeline. To follow a topic or a replay, use topic tail -f "
-    "or replay watch.",
+    ): "This flag works only with the commands status, list, show and timeline. To follow a topic or a replay, "
+    "use topic tail -f or replay watch.",
     ("-f", "--filename", "--follow"): "Use kubectl apply -f FILE for manifests, and topic tail -f to follow records.",
     ("-l", "--selector"): "Use kubectl get TYPE -l LABEL=VALUE to find objects by label.",
-    ("--as", "--as-group"): "To impersonate a user, set as and as-groups for the user in your kubeconfig.",
+    (
+        "--as",
+        "--as-group",
+    ): "To impersonate a user, set the fields 'as' and 'as-groups' in the user entry of your kubeconfig.",
     ("--dry-run",): "Use --dry-run alone to see the plan, or -o yaml to print the manifest.",
     ("--from-beginning",): "Use --from Earliest.",
     (

@@ -233,7 +233,7 @@ def describe_cli_error(error: KubeError) -> str:
     message = str(error.body.get("message") or error)
     if failed := WEBHOOK_NOT_REACHED.search(message):
         return (
-            f"the request was refused, because the API server can't call the operator's webhook: {failed[1]}."
-            " Start the operator, or open the webhook's port in firewalls and meshes"
+            f"the request was refused, because the API server can't call the operator's webhook: {failed[1]}. Start "
+            "the operator, or allow traffic to the webhook's port in your firewall or service mesh"
         )
     return _SERVER_PREFIXES.sub("", message)

@@ -93,7 +93,7 @@ def _note_running_replays(bodies: Sequence[Body]) -> list[str]:
         and ready_condition(body).get("reason") == Reason.RUNNING
         and not (body["status"].get("progress") or {}).get("outage")
     ]
-    why = "a ReplayJob becomes ready when it completes, and until then the exit code is 1"
+    why = "a ReplayJob becomes ready only when it completes, so this command exits with code 1 until then"
     return [f"{name_items('ReplayJob', names, 'are')} running normally: {why}"] if names else []
 
 

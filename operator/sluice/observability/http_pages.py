@@ -37,7 +37,7 @@ async def fetch_page(
             session, "GET", url, limit=_MAX_BYTES, environment=environment, params=parameters, headers=headers
         )
     except ResponseTooLargeError as error:
-        raise FetchError(f"the answer has more than {error.limit}") from None
+        raise FetchError(f"the response is larger than {error.limit}") from None
     except HttpRequestError as error:
         if error.failure is HttpFailure.CERTIFICATE:
             raise FetchError(f"its certificate isn't trusted: {error}") from None

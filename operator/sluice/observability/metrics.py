@@ -40,7 +40,7 @@ class Metrics:
         self.queue_depth = gauge("sluice_queue_depth", "Objects waiting to be reconciled.", ["kind"])
         self.reconcile_seconds = histogram(
             "sluice_reconcile_duration_seconds",
-            "Duration of reconciling one batch of objects.",
+            "Time taken to reconcile one batch of objects.",
             ["kind"],
             buckets=_BUCKETS,
         )
@@ -78,8 +78,8 @@ class Metrics:
         )
         self.login_end = gauge(
             "sluice_user_former_login_end_timestamp_seconds",
-            "Time at which a User's previous credentials, which clients still use, stop working because of "
-            "`maxOverlap` or an expiring certificate.",
+            "Time at which a User's previous credentials stop working, because `maxOverlap` ends or a certificate "
+            "expires. Reported while clients still use those credentials.",
             ["namespace", "name", "login"],
         )
         self.login_warning = gauge(
@@ -90,8 +90,8 @@ class Metrics:
         )
         self.kubernetes_requests = counter(
             "sluice_kubernetes_requests_total",
-            "Requests to the Kubernetes API, other than the LISTs and watches of kopf. Code 0 means that there was "
-            "no response.",
+            "Requests to the Kubernetes API, excluding the list and watch requests of the kopf framework. Code 0 "
+            "means that there was no response.",
             ["verb", "kind", "code"],
         )
         self.kafka_requests = counter("sluice_kafka_requests_total", "Requests to Kafka, by type.", ["type"])
@@ -102,7 +102,7 @@ class Metrics:
         )
         self.schema_version = gauge(
             "sluice_topic_schema_version",
-            "Number of the current version of a Topic's schema, if it has `versions` or `registry`.",
+            "Current version number of a Topic's schema. Reported only for schemas that set `versions` or `registry`.",
             ["namespace", "name"],
         )
         self.fencings = counter(
@@ -156,7 +156,7 @@ class Metrics:
         )
         self.dead_letters_last_hour = gauge(
             "sluice_consumer_group_dead_letters_last_hour",
-            "Waiting dead letters that arrived in the last hour.",
+            "Dead letters that arrived in the last hour and are still waiting to be redriven.",
             [*_OF_GROUP, "topic"],
         )
         self.topic_sampled = bulk_gauge(
@@ -209,11 +209,13 @@ class Metrics:
         )
         self.partitions_on_too_few_racks = gauge(
             "sluice_partitions_on_too_few_racks",
-            "Partitions whose replicas are in fewer zones or racks than they could be. Only for clusters with three or"
-            " more brokers, if the zones of all are known.",
+            "Partitions whose replicas are in fewer zones or racks than they could be. Reported only if the cluster "
+            "has three or more brokers, and every broker's zone is known.",
             ["namespace", "cluster"],
         )
-        self.replay_offsets = gauge("sluice_replay_offsets", "Offsets in the range of a replay.", ["namespace", "name"])
+        self.replay_offsets = gauge(
+            "sluice_replay_offsets", "Total number of offsets that a replay has to process.", ["namespace", "name"]
+        )
         self.replay_offsets_done = gauge(
             "sluice_replay_offsets_done", "Offsets that a replay has processed.", ["namespace", "name"]
         )
@@ -254,9 +256,9 @@ class Metrics:
         )
         self.audit_failures = ObjectCounter(
             "sluice_audit_failures_total",
-            "Gaps in a cluster's audit log, by cause: FactsLost (somebody shortened, emptied or deleted its topic),"
-            " NotRecorded (Sluice has acted, and the entry couldn't be written). A series remains for ten minutes after"
-            " its cluster is deleted.",
+            "Gaps in a cluster's audit log, by cause: FactsLost (somebody shortened, emptied or deleted its topic), "
+            "NotRecorded (Sluice performed an action, but couldn't write its entry). A series remains for ten "
+            "minutes after its cluster is deleted.",
             ["namespace", "cluster", "cause"],
             registry,
         )
@@ -355,11 +357,11 @@ class ProbeMetrics:
         )
         self.commit = histogram(
             "sluice_probe_commit_seconds",
-            "Time until this broker has committed an offset for a group that it coordinates.",
+            "Time that this broker takes to commit an offset for a group that it coordinates.",
         )
         self.end_to_end = histogram(
             "sluice_probe_end_to_end_seconds",
-            "Time from before a record is written through this broker until it has been read back.",
+            "Time taken to write a record through this broker and read it back.",
         )
         self.errors = Counter(
             "sluice_probe_errors_total",

@@ -83,7 +83,7 @@ def parse_node_metrics(page: str, broker: bool, at: float) -> LoadCounters:
     totals = sum_metrics(page)
     expected = (STARTED, IDLE, COLLECTING, *([OFFLINE] if broker else []))
     if missing := [name for name in expected if name not in totals]:
-        raise FetchError(f"there is no {missing[0]} among its metrics")
+        raise FetchError(f"its metrics don't include {missing[0]}")
     return LoadCounters(
         at=at,
         started=totals[STARTED],

@@ -142,7 +142,10 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         if old_body is None and view.cluster is not None:
             refusals += filter(None, [explain_refused_external(view.cluster, body["metadata"]["namespace"], spec)])
     if view.former_cluster is not None:
-        refusals.append(f"clusterRef can't be changed, because {view.former_cluster} exists: create another object")
+        refusals.append(
+            f"clusterRef can't be changed, because {view.former_cluster} exists. To use a different cluster, "
+            "create another object"
+        )
     return refusals + find_spec_mistakes(body, old_body, view.cluster, view.windows, view.brokers).refusals
 
 

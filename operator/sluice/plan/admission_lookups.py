@@ -100,8 +100,8 @@ def find_unchecked_cluster_state(body: Body, old: Body, cluster: Cluster) -> Ite
     """The changes of a MessagingCluster that `review_spec` compares with its status, or with DeletedTopics."""
     if body["spec"].get("version") != old["spec"].get("version"):
         why = (
-            "spec.version changes, but the oldest version that the cluster can be downgraded to wasn't checked, "
-            "because it is in the cluster's status"
+            "spec.version changes, but it wasn't checked against the oldest version that the cluster can be "
+            "downgraded to. That version is recorded only in the cluster's status"
         )
         yield UncheckedRule(why, ("spec", "version"))
     for name in sorted(find_removed_classes(old, cluster.spec)):

@@ -99,8 +99,8 @@ def review_key_requests(body: Body, old: Body | None) -> AdmissionVerdict:
     encryption = (body.get("spec") or {}).get("encryption") or {}
     if _find_new_annotation(body, old, ROTATE_ANNOTATION) and "vault" not in encryption:
         refusals.append(
-            f"{ROTATE_ANNOTATION} rotates only a root key in Vault. Add a second key to the root key's Secret, and"
-            " set spec.encryption.confirmedCopy to its fingerprint"
+            f"{ROTATE_ANNOTATION} rotates only a root key in Vault. To replace a root key that is stored in a Secret, "
+            "add a second key to that Secret, and set spec.encryption.confirmedCopy to its fingerprint"
         )
     if request := _find_new_annotation(body, old, REPLACE_KEYS_ANNOTATION):
         try:

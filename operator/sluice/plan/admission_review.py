@@ -128,8 +128,8 @@ def warn_of_cluster_deletion(cluster: Key, objects: KnownObjects) -> list[str]:
     if not users:
         return []
     consequence = (
-        "Without the cluster, deleting them changes nothing in Kafka: a User keeps its access, and a topic its"
-        " records. Apply the cluster again before you delete them"
+        "Without the cluster, deleting them changes nothing in Kafka: users keep their access, and topics keep their "
+        "records. Apply the cluster again before you delete them"
     )
     unfinished = warn_of_unfinished_changes([*dependents["DeletedTopic"], *dependents["Erasure"]])
     return [f"{cluster} is still used by {users}. {consequence}", *unfinished]

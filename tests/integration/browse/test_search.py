@@ -85,7 +85,7 @@ async def searched(broker: KafkaCluster, tmp_path: Path) -> AsyncIterator[Search
 async def test_exit_codes_and_the_last_line_tell_how_much_was_read(searched: Searched) -> None:
     found = await searched.search("--key", "key-7")
     assert (found.exit_code, len(found.stdout.splitlines())) == (0, 2)
-    assert "and any newer matches that arrive before then, fill in NAME, CLUSTER and TARGET" in found.stderr
+    assert "newer matches that arrive before the replay is created, fill in NAME, CLUSTER and TARGET" in found.stderr
     assert found.stderr.endswith("found 2 records; read 200 of 200 offsets in the range (100%)\n")
 
     nothing = await searched.search("--text", "key-7", "--count")  # keys have it, and values don't

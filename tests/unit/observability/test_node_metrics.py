@@ -39,5 +39,5 @@ def test_a_node_that_lacks_a_metric_has_no_reading(lacking: str) -> None:
 
 def test_a_broker_that_does_not_say_how_its_log_directories_are_has_no_reading() -> None:
     assert parse_node_metrics(PAGE + OFFLINE, broker=True, at=7).offline == 1
-    with pytest.raises(FetchError, match="there is no kafka_log_logmanager_offlinelogdirectorycount"):
+    with pytest.raises(FetchError, match="its metrics don't include kafka_log_logmanager_offlinelogdirectorycount"):
         parse_node_metrics(PAGE, broker=True, at=7)

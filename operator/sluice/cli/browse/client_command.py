@@ -29,7 +29,9 @@ def client(
     lifetime: Annotated[
         int,
         typer.Option(
-            parser=parse_seconds, metavar="DURATION", help="Maximum time after which Kubernetes deletes the pod."
+            parser=parse_seconds,
+            metavar="DURATION",
+            help="Maximum time that the pod may run before Kubernetes deletes it.",
         ),
     ] = 4 * 3600,
     timeout: Annotated[

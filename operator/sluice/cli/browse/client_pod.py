@@ -70,7 +70,11 @@ async def run_client(kube: Kube, request: ClientRequest, namespace: str) -> int:
         try:
             await kube.delete("batch/v1", "Job", namespace, name)
         except KubeError as error:
-            typer.echo(f"Job {namespace}/{name} stays until its --lifetime ends: {describe_cli_error(error)}", err=True)
+            typer.echo(
+                f"Job {namespace}/{name} couldn't be deleted, and remains until its --lifetime ends: "
+                f"{describe_cli_error(error)}",
+                err=True,
+            )
 
 
 async def _use_job(kube: Kube, job: Body, kubectl: str, credentials: UserCredentials, request: ClientRequest) -> int:
@@ -112,7 +116,7 @@ async def _wait_for_pod(kube: Kube, job: Body, seconds: int) -> str:
             if await kube.get("batch/v1", "Job", namespace, job["metadata"]["name"]) is None:
                 fail("the pod stopped before a shell could be opened: check --image and --lifetime")
             events = await _list_events(kube, pods[0] if pods else job)
-            refusal = f"can't be created: {find_refusal(events) or 'the Events of its Job may say why'}"
+            refusal = f"can't be created: {find_refusal(events) or 'check the Events of its Job for the reason'}"
             why = f"the pod {explain_wait(pods[0], CLIENT_CONTAINER, events) if pods else refusal}"
             if waited >= seconds:
                 fail(f"{why}. Correct that, or set a longer --timeout")

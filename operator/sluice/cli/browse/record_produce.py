@@ -160,8 +160,8 @@ def _summarise(topic: str, parser: RecordParser, producer: RecordProducer) -> li
     lines = [*parser.notes, *producer.placer.notes] if producer.acknowledged or producer.in_doubt else []
     if producer.misplaced:
         lines.append(
-            f"{format_count(producer.misplaced, 'record', 'were')} written to a different partition than their "
-            "key belongs to"
+            f"{format_count(producer.misplaced, 'record', 'were')} written to a partition that doesn't match the "
+            "record's key"
         )
     total = f"Kafka acknowledged {format_count(producer.acknowledged, 'record')} in topic {topic}"
     if (line := producer.first_waiting_line) is not None and producer.acknowledged:

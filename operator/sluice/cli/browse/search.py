@@ -128,7 +128,7 @@ def _build_replay(
     words += ["--target", "TARGET", *list_replay_flags(found, selection, progress)]
     words += list_place_flags(connected.namespace if connected.kube else flags.namespace, flags.context)
     which = "all matches in the range" if progress.ended == "Limit" else "these records"
-    which += ", and any newer matches that arrive before then" if found.grows else ""
+    which += ", and any newer matches that arrive before the replay is created" if found.grows else ""
     blanks = "NAME and TARGET" if cluster else "NAME, CLUSTER and TARGET"
     return " ".join(map(_quote, words)), f"to replay {which}, fill in {blanks}:"
 

@@ -29,8 +29,8 @@ def summarise_selection(spec: ReplayJobSpec) -> list[tuple[str, str]]:
 def _describe_rewind(rewind: Json) -> Iterator[tuple[str, str]]:
     yield "Moves to", _describe_bound(rewind["to"])
     named = [entry["topic"] + _name_partitions(entry) for entry in rewind.get("topics") or ()]
-    yield "Topics", "; ".join(named) or "all in which the group has a committed offset"
-    yield "Direction", "back only" if rewind.get("onlyBack") else "back or ahead, so records may be skipped"
+    yield "Topics", "; ".join(named) or "all topics in which the group has a committed offset"
+    yield "Direction", "back only" if rewind.get("onlyBack") else "back or forward, so records may be skipped"
 
 
 def _describe_source(source: Json) -> Iterator[tuple[str, str]]:
@@ -61,7 +61,7 @@ def _describe_bound(bound: Json) -> str:
         case {"ago": age}:
             return f"{age} before the plan"
         case {"shift": shift}:
-            return f"{shift:+,} offsets from its position"
+            return f"{shift:+,} offsets from the group's committed offset"
         case {"snapshot": name}:
             return f"snapshot {name}"
         case {"snapshotAt": at}:
@@ -85,7 +85,7 @@ def _describe_conditions(spec: Json) -> Iterator[tuple[str, str]]:
         yield "Left out", "records that a replay has written"
     if present := spec.get("skipPresent"):
         known_by = " ".join(filter(None, (present["by"].lower(), present.get("header"), present.get("field"))))
-        yield "Left out", f"records that the target has already, recognised by {known_by}"
+        yield "Left out", f"records that are already in the target, matched by {known_by}"
     if spec.get("ordering") == "SkipSuperseded":
         yield "Left out", "records whose keys have newer records in the target"
 

@@ -99,7 +99,8 @@ def _warn_of_leftovers(context: Context, cluster: Key, resource: ResourceT, *, r
         )
         if resource.key.kind == "User":
             message += (
-                ". Its Secret also remains. If Sluice runs the cluster, it removes both when the cluster is recreated"
+                ". Its Secret also remains. If Sluice runs the cluster, it removes the Kafka user and the Secret "
+                "when the cluster is recreated"
             )
     logger.warning("%s: %s", resource.key, message)
     context.events.publish(resource, "Warning", KINDS[resource.key.kind].kept_event, message)

@@ -61,8 +61,8 @@ class ClusterRestoringError(ClusterNotReadyError):
         super().__init__(
             namespace,
             name,
-            "it is being restored from an archive, and all other objects wait for that. For the progress, see "
-            "status.restore of the cluster",
+            "it is being restored from an archive, and all other objects wait until the restore has finished. To "
+            "follow its progress, see the cluster's status.restore",
         )
         self.reason = Reason.RESTORING
 
@@ -91,7 +91,7 @@ class CredentialsWithheldError(WaitingError):
             f"workers have no credentials for MessagingCluster {namespace}/{name}: Sluice can't create any there "
             f"({why}), and it won't copy the cluster's own credentials into namespace {owner.namespace}, where others "
             f"could read them. Create the {owner.kind} in namespace {namespace}, or refer to a MessagingCluster in "
-            f"{owner.namespace} whose credentials may be read there",
+            f"{owner.namespace} whose credentials are safe to share with that namespace",
             retry_after=60.0,
         )
 

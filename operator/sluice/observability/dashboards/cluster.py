@@ -49,8 +49,8 @@ _WELL: Final = (
     ),
     _number(
         "Brokers that accept no writes",
-        "Brokers for which Sluice's test client, the probe, hasn't been able to write and read a record for five "
-        "minutes.",
+        "Brokers on which Sluice's test client (the probe) has failed to write and read back a record for the last "
+        "five minutes.",
         f'count(sum by (broker) (increase(sluice_probe_errors_total{{{OF_CLUSTER},broker!=""}}[5m])) > 0'
         f" unless sum by (broker) (increase(sluice_probe_end_to_end_seconds_count{{{OF_CLUSTER}}}[5m])) > 0)"
         f" or 0 * count(sluice_probe_end_to_end_seconds_count{{{OF_CLUSTER}}})",
@@ -157,7 +157,7 @@ _BROKERS: Final = (
     ),
     _by_broker(
         "Idle network threads",
-        "Below 30%, clients start to wait for the broker.",
+        "Share of time that each broker's network threads are idle. Below 30%, clients start to wait for the broker.",
         f"min by (broker) (kafka_network_socketserver_networkprocessoravgidlepercent{{{OF_CLUSTER}}})",
         "percentunit",
     ),

@@ -82,7 +82,8 @@ DASHBOARD: Final = Dashboard(
                 ),
                 Panel(
                     "Lag in records",
-                    "If it keeps growing, the group needs more consumers, or faster ones.",
+                    "Records that the group hasn't consumed yet. If this number keeps growing, the group needs more "
+                    "consumers, or faster ones.",
                     (PanelQuery(f"sum by (group, topic) {_RECORDS}", "{{group}}: {{topic}}"),),
                     width=12,
                 ),
@@ -94,8 +95,8 @@ DASHBOARD: Final = Dashboard(
                 ),
                 _budget(
                     "Burn rate",
-                    "How fast the error budget was used in the last hour, for the ten fastest groups. At a rate of "
-                    "1, the budget lasts exactly 30 days.",
+                    "How fast the error budget was used in the last hour, for the ten groups with the highest rate. "
+                    "At a rate of 1, the budget lasts exactly 30 days.",
                     f"topk(10, max by (group) {_BURN_RATE})",
                     "short",
                 ),

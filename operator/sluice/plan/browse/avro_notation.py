@@ -90,14 +90,14 @@ class _JsonAvroEncoder(AvroEncoder):
             except MisfitError as error:
                 errors += [error] * (branch.kind != "null")
         if not fitting:
-            place = f"it doesn't match the schema at {where or 'its top'}"
+            place = f"it doesn't match the schema at {where or 'the top level'}"
             raise errors[0] if len(errors) == 1 else MisfitError(f"{place}: it doesn't match any branch of {union}")
         if isinstance(value, str):
             fitting = [fit for fit in fitting if fit[0].kind in ("string", "enum")] or fitting
         else:
             fitting = [fit for fit in fitting if fit[0].logical == "decimal"] or fitting
         if len(names := [branch.name for branch, _ in fitting if branch.is_named]) > 1:
-            both = f"at {where or 'its top'} it matches both {names[0]} and {names[1]}"
+            both = f"at {where or 'the top level'} it matches both {names[0]} and {names[1]}"
             raise MisfitError(f'{both}; specify the branch, as in {{"{names[0]}": …}}')
         return fitting[0][1]
 

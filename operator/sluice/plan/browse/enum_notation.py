@@ -113,5 +113,5 @@ def describe_other_meaning(types: Mapping[str, str], decoded: Any) -> str | None
         number = meant.find_number(found.numbers, found.enum)
         # A number that the schema doesn't list yet is what a newer producer writes.
         if number != found.number and (number is not None or found.name is not None):
-            return f"{pointer} is {meant.name}, and the topic's schema reads its bytes as {found.name or found.number}"
+            return f"{pointer} is {meant.name}, but the topic's schema reads its bytes as {found.name or found.number}"
     return None

@@ -116,6 +116,10 @@ class KeyPlacer:
             )
             self.notes[f"{few}. To be sure, set {_DECLARE}"] = None
         if self._seen.get(key, {partition}) != {partition}:
-            elsewhere = "A key has earlier records in another partition, which its new record doesn't replace or delete"
-            self.notes[f"{elsewhere}: topic search --key shows them, and --partition writes there"] = None
+            elsewhere = (
+                "A key has earlier records in another partition, and the new record doesn't replace or delete them"
+            )
+            self.notes[
+                f"{elsewhere}: use topic search --key to find them, and --partition to write to their partition"
+            ] = None
         return partition

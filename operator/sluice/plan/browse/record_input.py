@@ -145,7 +145,7 @@ class RecordParser:
         if separator is not None:
             key, found, value = line.partition(separator)
             if not found:
-                raise ValueError(f"it has no {separator!r} after its key: correct the line, or --key-separator")
+                raise ValueError(f"it has no {separator!r} after its key: correct the line, or change --key-separator")
             _refuse(slips.describe_cut_key(line, key, separator) or slips.describe_unfinished(value))
         if key is not None:
             _refuse(slips.describe_doubtful_key(key) or slips.describe_false_tombstone(value))
@@ -203,17 +203,22 @@ class RecordParser:
         found = decode_part(raw, finder, header, guess_json=True)
         has_both = name in fields and f"{name}Base64" in fields
         if found.note:
-            remedy = f"Remove {name}Base64, so that {name} is encoded" if has_both else "Correct it"
+            remedy = f"Remove {name}Base64, so that the {name} field is encoded instead" if has_both else "Correct it"
             raise ValueError(f"the {name} is refused: {found.note}. {remedy}")
         if (enums := _read_enums(fields, name)) and (other := describe_other_meaning(enums, found.decoded)):
-            raise ValueError(f"the {name} is refused: {other}. Remove {name}Base64, so that {name} is encoded")
+            raise ValueError(
+                f"the {name} is refused: {other}. Remove {name}Base64, so that the {name} field is encoded instead"
+            )
         by_schema = f"{name}SchemaId" in fields or fields.get(f"{name}Form") in (DataForm.AVRO, DataForm.PROTOBUF)
         shown = found.data
         if finder is None and fields.get(f"{name}Form") == DataForm.JSON:
             with suppress(MisfitError):  # a JSON Schema also shows scalars and long numbers as JSON
                 shown = export_value(parse_exactly(raw))
         if has_both and by_schema and finder is None:
-            note = "Bytes were taken from keyBase64 and valueBase64. Without a schema, a changed value is ignored"
+            note = (
+                "Bytes were taken from keyBase64 and valueBase64. No schema is available, so any edits to the "
+                "key and value fields are ignored"
+            )
             self.notes[note] = None
         elif has_both and shown != export_value(fields[name]):
             raise ValueError(f"{name} differs from the bytes in {name}Base64: remove one of the two fields")

@@ -71,8 +71,8 @@ def describe_cut_key(line: str, key: str, separator: str) -> str | None:
             if not line[end:].strip():
                 return "it is a JSON document without a key before it: add a key, or omit --key-separator"
             return (
-                f"its key is JSON, and would be cut at the {separator!r} inside: choose a separator that keys don't"
-                r" have, such as --key-separator '\t' for a tab"
+                f"its key is JSON, and would be cut at the {separator!r} inside: choose a separator that isn't in"
+                r" any key, such as --key-separator '\t' for a tab"
             )
     return None
 
@@ -81,7 +81,7 @@ def describe_doubtful_key(key: str) -> str | None:
     """The refusal of a key that most likely differs from the one that is meant."""
     if not key or key in _NULLS:
         what = f"the text {key}" if key else "empty"
-        return f"the key is {what}, which isn't the same as no key: set a key, or none at all. {_AS_MEANT}"
+        return f"the key is {what}, which isn't the same as no key: set a real key, or omit the key. {_AS_MEANT}"
     if key != key.strip().strip("\ufeff"):
         return (
             f"the key {json.dumps(key)} starts or ends with a space or an invisible character: remove that "

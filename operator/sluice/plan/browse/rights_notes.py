@@ -41,7 +41,7 @@ def recommend_users(namespace: str, users: Sequence[UserAcls], right: KafkaRight
         if (own.possible.bit_count(), of_topics.possible.bit_count()) == (len(names), len(topics)):
             return f"User {namespace}/{user.name} has that permission: choose it with --user"
     others = name_items("User", [f"{namespace}/{user.name}" for user in users], "have")
-    return f"{others} that permission on some of them" if users else None
+    return f"{others} that permission on some of those resources" if users else None
 
 
 def describe_obstacles(obstacles: Sequence[str]) -> str:

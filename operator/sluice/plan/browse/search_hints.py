@@ -80,7 +80,7 @@ def _suggest(subject: str, words: Sequence[str], parts: Sequence[DecodedPart]) -
             continue
         if word == "null":
             missing = "key == null" if subject == "--key" else f"null in headersHex[?{subject!r}].orValue([])"
-            return f'. To find those that are null, use --where "{missing}"'
+            return f'. To find records in which it is null, use --where "{missing}"'
         if any(part.form is DataForm.TEXT and word == f'"{part.data}"' for part in parts):
             return ". The quotes in the output aren't part of the text, so omit them"
         for part in parts:

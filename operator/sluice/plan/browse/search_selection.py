@@ -93,7 +93,7 @@ class SearchSelection:
             ValueError: a flag can't be read, or two flags conflict.
         """
         if self.text is not None and (not self.text or re.search("[\ud800-\udfff]", self.text)):
-            raise ValueError("--text is empty, or isn't UTF-8: set the characters that values have to contain")
+            raise ValueError("--text is empty, or isn't UTF-8: specify the text to search for in record values")
         for flag, value in self.list_flags():
             if re.search("[\ud800-\udfff]", value):
                 raise ValueError(f"{flag} isn't valid UTF-8, which is required because it is compared as text")
@@ -134,7 +134,10 @@ class SearchSelection:
         """Raise `ValueError` for a mistake that the API server or the operator would refuse in a replay."""
         share = self.build_select().get("key", {}).get("hashRange")
         if share and not share["from"] < share["to"] <= 100:
-            raise ValueError(f"--key-share {self.key_share} is empty, or above 100: set a share such as 10 or 10-20")
+            raise ValueError(
+                f"--key-share {self.key_share} is an empty range, or exceeds 100 percent: set a share such as 10 "
+                "or 10-20"
+            )
         if self.where:
             _check_cel(self.where)
         if self.key_regex:
@@ -150,8 +153,8 @@ class SearchSelection:
         if is_anchored and schema is not None and schema.key_framing == "Confluent":
             raise ValueError(
                 "this topic's keys start with a schema ID (spec.schema.keyFraming), and a selection compares the raw "
-                "bytes of a key, not the decoded key: use --key-regex without ^, which finds a text anywhere in the "
-                "key, or specify the bytes that topic tail shows, as in --hex --key 0x…"
+                "bytes of a key, not the decoded key: use --key-regex without ^ to match text anywhere in the key, "
+                "or specify the bytes that topic tail shows, as in --hex --key 0x…"
             )
 
     def check_fields(self, schema: Schema | None) -> str | None:
@@ -204,5 +207,5 @@ def parse_key_share(text: str) -> Mapping[str, int]:
     """
     match = re.fullmatch(r"(?:(\d{1,3})-)?(\d{1,3})", text, re.ASCII)
     if match is None:
-        raise ValueError(f"--key-share {text} is neither a percentage (10) nor a range of them (10-20)")
+        raise ValueError(f"--key-share {text} is neither a percentage (10) nor a range of percentages (10-20)")
     return {"from": int(match[1] or 0), "to": int(match[2])}
