@@ -61,7 +61,7 @@ class KeyStatus(Model):
         description="When the listeners' new CA begins to sign certificates, or when brokers begin to present a certificate from a new root CA. Clients must have loaded the new `ca.crt` by then.",
     )
     former_trusted_until: Timestamp | None = Field(
-        default=None, description="Latest time until which nodes accept certificates from a previous CA."
+        default=None, description="Nodes accept certificates from a previous CA until this time at the latest."
     )
     rotations: int | None = Field(
         default=None, description="Number of replacements of the CA or certificate that the audit log has recorded."
@@ -71,7 +71,9 @@ class KeyStatus(Model):
         description="The last replacement request that Sluice has processed: the value of an annotation such as "
         "`sluice.dev/rotate-ca`.",
     )
-    refused: str | None = Field(default=None, description="Why Sluice rejected the request in `request`.")
+    refused: str | None = Field(
+        default=None, description="Why Sluice rejected the replacement request that the `request` field shows."
+    )
 
 
 class KeysStatus(Model):
@@ -82,7 +84,7 @@ class KeysStatus(Model):
         default=KeyStatus(), description="The CA that signs the listeners' certificates, and that clients trust."
     )
     clients_ca: KeyStatus = Field(default=KeyStatus(), description="The CA that signs Users' certificates.")
-    quorum_ca: KeyStatus = Field(default=KeyStatus(), description="The CA of connections to the controllers.")
+    quorum_ca: KeyStatus = Field(default=KeyStatus(), description="The CA that secures connections to the controllers.")
 
     def of(self, subject: Subject) -> KeyStatus:
         """The rotation status of one CA, or of the brokers' certificates."""

@@ -35,9 +35,12 @@ class UserKeys(Model):
     model_config = rules(
         _between("passwordLifetime", "10m", "3650d", "clients need time to read a new password"),
         _between(
-            "certificateLifetime", "10m", "240d", "certificates are renewed after two thirds of a year at the latest"
+            "certificateLifetime",
+            "10m",
+            "240d",
+            "certificates are valid for a year and are always renewed after eight months",
         ),
-        _between("unusedFor", "10m", "3650d", "a client is disconnected for a while when it restarts"),
+        _between("unusedFor", "10m", "3650d", "credentials have to remain valid while a client restarts"),
         _between(
             "maxOverlap",
             "1m",
@@ -51,7 +54,7 @@ class UserKeys(Model):
     )
     certificate_lifetime: Duration | None = Field(
         default=None,
-        description="Age at which a client certificate is replaced, such as `30d`. Default: two thirds of a year.",
+        description="Age at which a client certificate is replaced, such as `30d`. Default: about eight months.",
     )
     unused_for: Duration | None = Field(
         default=None,
@@ -66,7 +69,7 @@ class UserKeys(Model):
     )
     in_maintenance_windows: bool | None = Field(
         default=None,
-        description="Whether rotations that are due because of a lifetime wait for one of the cluster's "
+        description="If true, credentials that reach their lifetime are rotated in one of the cluster's "
         "`maintenanceWindows`. Default: false.",
     )
 
@@ -156,7 +159,8 @@ class NextLogin(Model):
     )
     others_ended: bool | None = Field(
         default=None,
-        description="True if every serving broker has confirmed a revocation, while the User is paused or can't be applied.",
+        description="True if all serving brokers have confirmed a revocation. Set only while the User is paused or can't "
+        "be applied.",
     )
 
 
@@ -178,7 +182,7 @@ class FormerClient(Model):
     """A client that has used a former login."""
 
     address: str = Field(description="The client's address, as brokers see it.")
-    last_used: Timestamp = Field(description="Last minute in which the client was connected with this login.")
+    last_used: Timestamp = Field(description="When the client was last connected with this login, to the minute.")
 
 
 class FormerLogin(Model):
@@ -191,7 +195,7 @@ class FormerLogin(Model):
         description="Whether a broker has had a connection with this login in the last ten minutes. Missing if that isn't known.",
     )
     last_used: Timestamp | None = Field(
-        default=None, description="Last minute in which a connection with this login was seen."
+        default=None, description="When a connection with this login was last seen, to the minute."
     )
     last_client: str | None = Field(
         default=None, description="Address of the client that was last connected with this login."

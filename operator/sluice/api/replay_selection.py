@@ -25,8 +25,10 @@ class HashRange(Model):
 
     model_config = rules(cel("self.from < self.to", "the range is empty: hashRange.from has to be below hashRange.to"))
 
-    from_: int = Field(alias="from", default=0, ge=0, le=99, description="Start of the range, in per cent (inclusive).")
-    to: int = Field(ge=1, le=100, description="End of the range, in per cent (exclusive).")
+    from_: int = Field(
+        alias="from", default=0, ge=0, le=99, description="Start of the hash range, as a percentage (inclusive)."
+    )
+    to: int = Field(ge=1, le=100, description="End of the hash range, as a percentage (exclusive).")
 
 
 class KeySelection(Model):
@@ -178,7 +180,8 @@ class SkipPresent(Model):
         max_length=512,
         pattern=f"^value({_STEP})+$",
         json_schema_extra=pattern_message(
-            "has to be the path of a field, such as value.order.id, or value['order-id'] for other names"
+            "has to be the path of a field, such as value.order.id, or value['order-id'] if a name contains special "
+            "characters"
         ),
         description="With `by: Field`: path of the field, as in CEL: `value.order.id`, or `value['order-id']`. Values are read with the `schema` of the source's or the target's Topic, or else as JSON. The field has to be a string, bytes or a whole number. Records without it are copied.",
     )

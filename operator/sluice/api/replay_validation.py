@@ -49,8 +49,8 @@ class Validation(Model):
         pattern=TOPIC_NAME,
         json_schema_extra=pattern_message(f"validation.deadLetterTopic {NOT_A_TOPIC_NAME}"),
         description="Name in Kafka of the topic for invalid records. The topic must exist, and have every partition that "
-        "is copied from the source. It can't be the source or a target. The records keep partition, key, "
-        "value, timestamp and headers, and get the headers `sluice-dead-letter-reason`, "
+        "is copied from the source. It can't be the source or a target. The records keep their partition, "
+        "key, value, timestamp and headers, and get the headers `sluice-dead-letter-reason`, "
         "`sluice-dead-letter-source` (topic/partition/offset) and `sluice-dead-letter-job`.",
     )
     samples: Samples = Field(
@@ -58,7 +58,7 @@ class Validation(Model):
         description="How much of a record's contents is shown in `status.progress.invalidRecords`, in error messages, "
         "and in `status.estimate` of a dry run. `Redacted`: only the record's partition and offset, and the "
         "part of the schema that it violates. `Full`: also a description of the error, and the beginning of "
-        "key and value. Anyone who can read ReplayJobs can see this information.",
+        "the key and the value. Anyone who can read ReplayJobs can see this information.",
     )
 
 

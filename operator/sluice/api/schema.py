@@ -103,8 +103,12 @@ class SchemaSource(Model):
 class EarlierVersion(SchemaSource):
     """An earlier version of a topic's schema."""
 
-    id: SchemaId | None = Field(default=None, description="The schema id that precedes values of this version.")
-    guid: SchemaGuid | None = Field(default=None, description="The GUID in the header of records of this version.")
+    id: SchemaId | None = Field(
+        default=None, description="The schema id at the start of each value written with this version."
+    )
+    guid: SchemaGuid | None = Field(
+        default=None, description="The GUID in the header of each record written with this version."
+    )
 
 
 class TopicSchema(Model):
@@ -113,7 +117,7 @@ class TopicSchema(Model):
     model_config = rules(
         cel(
             "!has(self.schemaId) || self.framing == 'Confluent'",
-            "schema.schemaId needs framing: Confluent, because other values have no schema id",
+            "schema.schemaId needs framing: Confluent, because values without that framing carry no schema id",
         ),
         cel(
             "self.framing == 'Confluent' || !(has(self.registry) || has(self.schemaGuid) || (has(self.versions) && (self.format == 'Avro' || self.versions.exists(v, has(v.id) || has(v.guid)))))",
@@ -152,11 +156,11 @@ class TopicSchema(Model):
         ),
         cel(
             "self.format == 'Protobuf' || !(has(self.message) || (has(self.versions) && self.versions.exists(v, has(v.message))))",
-            "message is for format Protobuf: remove it",
+            "message applies only to format Protobuf: remove it",
         ),
         cel(
             "!has(self.checkFormats) || self.format == 'JSONSchema'",
-            "schema.checkFormats is for format JSONSchema: remove it",
+            "schema.checkFormats applies only to format JSONSchema: remove it",
         ),
     )
 
@@ -181,8 +185,8 @@ class TopicSchema(Model):
     )
     framing: Framing = Field(
         default=Framing.NONE,
-        description="Set it to `Confluent` if each record identifies its schema in the way of Confluent's serializers: "
-        "in the header `__value_schema_id`, or with a zero byte and a four-byte id before the value.",
+        description="Set it to `Confluent` if each record identifies its schema as Confluent's serializers do: in the "
+        "header `__value_schema_id`, or with a zero byte and a four-byte id before the value.",
     )
     key_framing: Framing = Field(
         default=Framing.NONE,
@@ -258,14 +262,15 @@ class VersionStatus(Model):
     """A version of a topic's schema."""
 
     version: int | None = Field(
-        default=None, description="Version number in the subject, or index in `spec.schema.versions`, from 1."
+        default=None, description="Version number in the subject, or position in `spec.schema.versions`, starting at 1."
     )
     id: int | None = Field(default=None, description="Schema id.")
     guid: str | None = Field(default=None, description="GUID, if it is known.")
     hash: str | None = Field(default=None, description="Hash of the definition and its imports.")
     structure_hash: str | None = Field(
         default=None,
-        description="Without a registry: hash of the definition and its imports without their comments and documentation, which may change while the id stays.",
+        description="Hash of the definition and its imports, ignoring comments and documentation, which you can edit "
+        "without a new id. Set only if no registry is used.",
     )
 
 
@@ -281,5 +286,6 @@ class SchemaStatus(VersionStatus):
     )
     accepted: SchemaSource | None = Field(
         default=None,
-        description="Without `versions` and `registry`: the accepted definition, with which the next one is compared.",
+        description="Without `versions` and `registry`: the last accepted definition. Sluice compares a changed "
+        "definition with it.",
     )

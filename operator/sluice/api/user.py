@@ -125,7 +125,9 @@ class Quotas(Model):
         default=None, ge=1, description="Bytes per second that the user may fetch from each broker."
     )
     request_percentage: int | None = Field(
-        default=None, ge=1, description="Share of a broker's request threads, as a percentage of one thread."
+        default=None,
+        ge=1,
+        description="Request processing time that the user may use on each broker, as a percentage of one thread.",
     )
 
 
@@ -224,14 +226,16 @@ class UserSpec(Model):
             "serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without a "
             "namespace prefix"
         ),
-        description="With `authentication: ServiceAccount`: the ServiceAccount in this namespace whose tokens log in as this user.",
+        description="With `authentication: ServiceAccount`: clients log in as this user with a token of this "
+        "ServiceAccount, which is in the same namespace.",
     )
     subject: str | None = Field(
         default=None,
         max_length=LONGEST_SUBJECT,
         pattern=r"^[^\x00-\x20]([^\x00-\x1f]*[^\x00-\x20])?$",
         json_schema_extra=pattern_message("subject has to be a single line, without leading or trailing spaces"),
-        description="With `authentication: OIDC`: tokens with exactly this value in the listener's `subjectClaim` log in as this user.",
+        description="With `authentication: OIDC`: a client logs in as this user if its token has exactly this value in "
+        "the claim set by the listener's `subjectClaim`.",
     )
     listener: str | None = Field(
         default=None,
@@ -329,7 +333,9 @@ class UserStatus(Status):
     former_logins: list[FormerLogin] = Field(
         default_factory=list, description="Logins that were replaced, and are still valid."
     )
-    tokens: UserTokens | None = Field(default=None, description="The tokens that log in as this user.")
+    tokens: UserTokens | None = Field(
+        default=None, description="The tokens with which clients can log in as this user."
+    )
     tokens_revoke: str | None = Field(
         default=None,
         description=f"Value of `{REVOKE_ANNOTATION}` for which tokens are being revoked. Present only until every broker has confirmed the revocation.",
@@ -348,12 +354,13 @@ class UserStatus(Status):
     )
     revoked_passwords: list[str] = Field(
         default_factory=list,
-        description="Slow, salted and shortened hashes of revoked passwords. Sluice refuses these passwords in `spec.passwordSecretRef`.",
+        description="Truncated hashes of revoked passwords, made with a slow, salted hash function. Sluice refuses these "
+        "passwords in `spec.passwordSecretRef`.",
     )
     ignored_requests: dict[str, str] | None = Field(
         default=None,
-        description="Rotation and revocation requests (annotations) that were made while they weren't possible, for "
-        "example without `spec.keys` in the cluster. Sluice never carries out these requests.",
+        description="Rotation and revocation requests (annotations) that Sluice couldn't carry out when they were made, "
+        "for example because the cluster had no `spec.keys`. They aren't carried out later.",
     )
     secret_repairs: int | None = Field(
         default=None,

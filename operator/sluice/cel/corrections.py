@@ -194,7 +194,7 @@ def _convert_bytes(text: str) -> str:
 def describe_base64(constant: object) -> str | None:
     """Return a hint with the decoded bytes, for a constant that is valid Base64 but that `_convert_bytes` keeps."""
     if isinstance(constant, str) and not _BASE64_SIGNS.search(constant) and (decoded := _decode_base64(constant)):
-        return f"commands print bytes as Base64; if that is Base64, it stands for {decoded}"
+        return f"commands print bytes as Base64; if this string is Base64, it decodes to {decoded}"
     return None
 
 

@@ -57,7 +57,7 @@ def _find_in_comparison(whole: TypedPart, operand: TypedPart, other: TypedPart, 
         kinds, other_kinds = _list_operand_kinds(node, part_of), _list_operand_kinds(other.syntax, part_of)
         if node.name != "/" and sign not in _ORDERS and float in kinds:
             edit = operand.replace(f"int({_add_half(operand.text)})") if other_kinds == {int} else None
-            yield f"can miss equal amounts: {_INEXACT}", edit
+            yield f"can treat equal amounts as different: {_INEXACT}", edit
         elif node.name == "/" and _is_whole(node, part_of) and float in other_kinds:
             divisor = part_of(node.parts[1])
             edit = divisor.replace(f"{divisor.text}.0") if divisor.text.isdigit() else divisor.wrap("double")

@@ -293,7 +293,7 @@ class CelParser:
         elif name in _CONSTANTS:
             return self._make_constant(_CONSTANTS[name])
         else:
-            hint = f' (a field is value.{name}, and text is "{name}")' if "value" in self._variables else ""
+            hint = f' (write value.{name} for a field, or "{name}" for a string)' if "value" in self._variables else ""
             raise self._refuse(
                 f"{name} doesn't exist here{hint}: the expression can use {', '.join(self._variables)}", 1
             )
@@ -345,7 +345,7 @@ class CelParser:
         if name == "has":
             if len(arguments) != 1 or arguments[0] not in self._fields:
                 raise self._refuse(
-                    "has takes a field, as in has(value.amount); for other keys use 'a-b' in value", back
+                    "has() requires a field, as in has(value.amount); for other keys use 'a-b' in value", back
                 )
             self._last_has = begin
             return _make_has(*self._fields[arguments[0]])
@@ -443,7 +443,7 @@ def _make_call(name: str, arguments: list[Node], steps: int = 0, *, exactly: boo
             spend(scope, steps + cost(*values))
             return function(*values)
         except (ArithmeticError, ValueError, TypeError, LookupError, OSError):  # OSError: a time zone's file
-            raise NotEvaluatedError(f"{name} got a value that is invalid or out of range") from None
+            raise NotEvaluatedError(f"{name} was called with a value that is invalid or out of range") from None
 
     return call
 
@@ -562,7 +562,7 @@ def _make_collection(entries: list[tuple[bool, Node | None, Node]], *, is_map: b
             if type(at) not in (str, int, UInt, bool) or (optional and type(value) is not CelOptional):
                 raise refuse_types("an entry", at, value)
             if at in result:
-                raise NotEvaluatedError("a map has a key twice")
+                raise NotEvaluatedError("a map contains the same key twice")
             if not optional or value.present:
                 result[at] = value.value if optional else value
         return result if is_map else list(result.values())

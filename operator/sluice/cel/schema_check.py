@@ -163,7 +163,7 @@ def _allow_for_other_versions(
         # A mistake inside a part makes the part's type unknown, so the part isn't proved right for that version.
         elsewhere |= {at for at in places if not any(at[0] <= node.begin and node.end <= at[1] for node in there)}
     shape = "the version that it was written with" if is_migration else "the current version"
-    note = f" (this fits another version of the schema, but a value has the shape of {shape})"
+    note = f" (this fits another version of the schema, but each value is read with {shape})"
     return [
         finding._replace(result=finding.result if finding.is_decisive else None, message=finding.message + note)
         if finding.result is not None and (finding.syntax.begin, finding.syntax.end) in elsewhere

@@ -169,7 +169,10 @@ def _add_object(found: _ManifestSet, body: Body, place: DocumentPlace, namespace
     elif any(mark in part for part in key for mark in ("{{", "${")):
         why = _TEMPLATE
     elif (first := found.places.get(key)) is not None:
-        why = f"it is also in {first.file}:{first.find_line(())}: remove one, or check each environment separately"
+        why = (
+            f"this object is also defined in {first.file}:{first.find_line(())}: remove one, or check each "
+            "environment separately"
+        )
     else:
         why = describe_bad_name(key.kind, key.name) or describe_bad_name("Namespace", key.namespace)
     found.places.setdefault(key, place)

@@ -135,7 +135,7 @@ class YamlDocument:
     def _build(self, node: YamlNode, *, is_aliased: bool) -> Any:
         self._values, self._aliased = self._values + 1, self._aliased + is_aliased
         if self._aliased > _MOST_ALIASED or (self._values > 1000 and self._aliased > 0.99 * self._values):
-            raise ValueError(f"the anchor around line {node.line} is repeated too often by aliases")
+            raise ValueError(f"the anchor around line {node.line} is referenced by too many aliases")
         if isinstance(node.event, yaml.AliasEvent):
             return self._build(node.follow_alias(), is_aliased=True)
         if isinstance(node.event, yaml.SequenceStartEvent):

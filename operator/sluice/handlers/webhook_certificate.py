@@ -119,7 +119,7 @@ class WebhookCertificate:
         for kind in _CONFIGURATIONS:
             configuration = await self._kube.get("admissionregistration.k8s.io/v1", kind, None, self._configuration)
             if configuration is None:
-                _LOG.warning("%s %s doesn't exist: nothing calls the webhook", kind, self._configuration)
+                _LOG.warning("%s %s doesn't exist, so Kubernetes doesn't call the webhook", kind, self._configuration)
                 continue
             webhooks: list[dict[str, Any]] = configuration.get("webhooks") or []
             # More may be trusted than we know of: another replica may have renewed the certificate just now.

@@ -122,7 +122,7 @@ async def connect_by_http(access: RegistryAccess) -> AsyncIterator[Send]:
         except HttpRequestError as error:
             raise RegistryDownError(_describe_failure(error)) from None
         except ResponseTooLargeError as error:
-            raise RegistryRefusedError(f"answers {method} {path} with more than {error.limit}") from None
+            raise RegistryRefusedError(f"responded to {method} {path} with more than {error.limit}") from None
         if response.status == 429:
             raise RegistryBusyError(_parse_retry_after(response.headers))
         answer = response.body
@@ -261,7 +261,7 @@ class RegistryClient:
             return number
         imports, needed = dict(text.imports), list_direct_imports(text)
         if circle := set(needed) & set(path):
-            raise RegistryRefusedError(f"can't store imports that refer to each other, as {min(circle)} does")
+            raise RegistryRefusedError(f"can't store imports that refer to each other, such as {min(circle)}")
         # References are part of a version's identity, with their order and subjects. So those in use are tried first.
         used = [tuple(reference[:2] for reference in registered.references) for registered in live]
         fitting = [pairs for pairs in used if set(needed) <= dict(pairs).keys() <= imports.keys() - set(path)]
@@ -306,7 +306,7 @@ class RegistryClient:
     async def _list_numbers(self, subject: str, query: str) -> list[int]:
         numbers = await self._ask("GET", "subjects", subject, f"/versions{query}") or []
         if not isinstance(numbers, list) or not all(isinstance(number, int) for number in numbers):
-            raise RegistryError(f"doesn't list the versions of {subject} as Confluent's API does")
+            raise RegistryError(f"returned the versions of {subject} in a format that doesn't match Confluent's API")
         return numbers
 
     async def _fetch(self, subject: str, number: int) -> RegisteredVersion | None:
@@ -344,7 +344,9 @@ class RegistryClient:
                 SchemaVersion(text, int(answer["id"]), guid, int(answer["version"])), tuple(references)
             )
         except (AttributeError, KeyError, TypeError, ValueError):
-            raise RegistryError(f"doesn't describe a version of {subject} as Confluent's API does") from None
+            raise RegistryError(
+                f"returned a version of {subject} in a format that doesn't match Confluent's API"
+            ) from None
 
     async def _ask(
         self, method: str, kind: str, subject: str, rest: str = "", body: Any = None, *, may_lack: bool = True

@@ -194,8 +194,8 @@ def shared_ca_defect(chain: CertificateChain, other: CertificateChain) -> Certif
     if not signed and chain.first.public_key not in other_keys and other.first.public_key not in keys:
         return None
     return CertificateDefect(
-        "the CAs of listeners and of clients are the same, or one has signed the other, so nodes would accept Users' "
-        "certificates on their internal ports. Provide two separate CAs, which may have the same root"
+        "the listeners' CA and the clients' CA are the same, or one has signed the other, so nodes would accept "
+        "Users' certificates on their internal ports. Provide two separate CAs, which may have the same root"
     )
 
 
@@ -289,8 +289,8 @@ def _certificate_defect(certificate: ParsedCertificate, purpose: str, now: datet
     called = _label(certificate)
     if certificate.weakness:
         return CertificateDefect(
-            f"{called} has {certificate.weakness}, which Kafka or its clients reject. Request a certificate with "
-            "SHA-256, and RSA of 2048 bits or more, or ECDSA with P-256, P-384 or P-521"
+            f"{called} has {certificate.weakness}, which Kafka or its clients reject. Request a certificate that is "
+            "signed with SHA-256 and has an RSA key of at least 2048 bits or an ECDSA key (P-256, P-384 or P-521)"
         )
     if not certificate.issuer:
         return CertificateDefect(f"{called} has an empty issuer name, which Java rejects. Give its CA a subject")

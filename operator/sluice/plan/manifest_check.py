@@ -316,7 +316,9 @@ class ManifestChange:
         elif spec.get("deletionPolicy") == "Delete":
             what = f"topic {name} with all its records" if key.kind == "Topic" else "its data"
             when = f" after {spec['deletionWindow']}" if "deletionWindow" in spec else ""
-            effect = f"deleting it deletes {what}{when}. To prevent that, first apply deletionPolicy: Retain"
+            effect = (
+                f"deleting this object also deletes {what}{when}. To prevent that, first apply deletionPolicy: Retain"
+            )
         elif key.kind == "Topic":
             effect = f"topic {name} stays in Kafka, but is no longer managed. Its records aren't moved to another topic"
         else:

@@ -77,7 +77,7 @@ class _Readers:
 def _charge(parts: list[int], count: int, levels: int) -> None:
     parts[0] -= count
     if parts[0] < 0:
-        raise MisfitError("it has too many parts to be read")
+        raise MisfitError("it contains too many elements to be read")
     if levels <= 0:
         raise MisfitError("it is nested too deeply to be read")
 

@@ -53,7 +53,7 @@ class AvroEncoder:
         """The bytes of a value as decoders return it, or as a schema states it (``is_default``). Raises MisfitError."""
         self._parts -= 1
         if self._parts < 0 or depth > _DEEPEST:
-            raise MisfitError("it has too many parts, or is nested too deeply, to be written")
+            raise MisfitError("it can't be written, because it contains too many elements or is nested too deeply")
         match of.kind, value:
             case "union", _:
                 return self._encode_union(of, value, where, is_default, depth + 1)
@@ -112,7 +112,7 @@ class AvroEncoder:
         names = [branch.name for loss, branch, _ in fitting if loss == least and branch.is_named]
         if len(names) > 1 and not is_default:  # decoded values don't say which branch they were
             raise MisfitError(
-                f"at {where or 'the top level'} it fits both {names[0]} and {names[1]}; choose as in "
+                f"at {where or 'the top level'} it fits both {names[0]} and {names[1]}; specify the branch, as in "
                 f"{{'{names[0]}': …}}"
             )
         return encoded

@@ -32,8 +32,8 @@ _OF_THE_WHOLE: Final = {
     2: "it ends before all fields of the schema were read",
     3: "data follows after the last field of the schema",
     4: "it is nested too deeply to be validated",
-    5: "it has too many parts to be read",
-    6: "it would grow too large in the current schema",
+    5: "it contains too many elements to be read",
+    6: "it would be too large after conversion to the current schema",
 }
 _OF_A_STEP: Final = {
     7: "a number is cut off",

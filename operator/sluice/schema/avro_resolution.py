@@ -248,7 +248,9 @@ class AvroResolution:
         """Report how two scalars differ. Returns the step that fails, if no value may pass."""
         writer = path.type
         if reader.size != writer.size:
-            return self._fail(where, f"a fixed of {writer.size} bytes can't be read as one of {reader.size}", path)
+            return self._fail(
+                where, f"a fixed type of {writer.size} bytes can't be read as a fixed type of {reader.size} bytes", path
+            )
         change = f"{writer.label or writer.kind} would be read as {reader.label or reader.kind}"
         if reader.label != writer.label and reader.has_known_meaning and writer.has_known_meaning:
             return self._fail(where, f"{change}, which changes the meaning of its values", path)
@@ -262,7 +264,12 @@ class AvroResolution:
                 excess,
             )
         elif reader.label and writer.label and reader.label != writer.label:
-            self._report(ChangeVerdict.UNKNOWN, where, f"{change}, and Sluice can't tell if they mean the same", path)
+            self._report(
+                ChangeVerdict.UNKNOWN,
+                where,
+                f"{change}, and Sluice can't tell whether the two types have the same meaning",
+                path,
+            )
         elif (writer.kind, reader.kind) in _ROUNDING:
             self._report(ChangeVerdict.NOTE, where, f"{change}, which rounds large numbers", path)
         elif reader.label != writer.label:

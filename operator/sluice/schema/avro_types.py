@@ -145,7 +145,7 @@ class _Parser:
         if isinstance(node, list):
             return self._union(node, place)
         if not isinstance(node, dict):
-            raise place.fault("a type is a name, an object {…} or a list of types")
+            raise place.fault("a type has to be a name, an object {…} or a list of types")
         match kind := node.get("type"):
             case "record" | "error" | "enum" | "fixed":
                 return self._define(node, place)
@@ -173,7 +173,7 @@ class _Parser:
                 break
         named_type = self.defined.get(full) or self.defined.get(name)
         if named_type is None:
-            raise place.fault(f"there is no type {full}; define it before it is named, or add it to imports")
+            raise place.fault(f"there is no type {full}; define it before it is used, or add it to imports")
         return named_type
 
     def _union(self, node: list[Any], place: _Place) -> AvroType:
@@ -181,7 +181,7 @@ class _Parser:
         if any(branch.kind == "union" for branch in branches):
             raise place.fault("a union can't contain a union")
         if twice := _find_duplicate(branch.name for branch in branches):
-            raise place.fault(f"a union has {twice} twice")
+            raise place.fault(f"a union contains {twice} twice")
         return AvroType("union", "union", place.where, parts=branches)
 
     def _define(self, node: dict[str, Any], place: _Place) -> AvroType:
@@ -193,7 +193,7 @@ class _Parser:
         place = replace(place, namespace=place.namespace if namespace is None else namespace)
         full = place.qualify(name)
         if not _is_word(name) or not _NAMESPACE.fullmatch(place.namespace) or full in _PRIMITIVES:
-            raise place.fault(f"{full} can't be the name of a type: names have letters, digits and _")
+            raise place.fault(f"{full} can't be the name of a type: names may contain only letters, digits and _")
         if full in self.defined:
             file, source = self._sources[full]
             if file == place.file or source != node:  # several files may each contain the same type
@@ -208,7 +208,7 @@ class _Parser:
 
     def _add_fields(self, record: AvroType, node: dict[str, Any], place: _Place) -> None:
         if not isinstance(fields := node.get("fields"), list):
-            raise place.fault('a record needs "fields", a list')
+            raise place.fault('a record needs a list in "fields"')
         for index, declaration in enumerate(fields):
             if not isinstance(declaration, dict) or not _is_word(declaration.get("name")) or "type" not in declaration:
                 raise place.fault(f'field {index} needs a "name" of letters, digits and _, and a "type"')

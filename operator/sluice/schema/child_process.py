@@ -34,8 +34,8 @@ def run_child(program: str, *arguments: str, folder: str | None = None, data: by
             command, cwd=folder, input=data, capture_output=True, timeout=_TIMEOUT_SECONDS, check=False
         )
     except subprocess.TimeoutExpired:
-        raise TimeoutError(f"compiling a schema didn't end within {_TIMEOUT_SECONDS} seconds") from None
+        raise TimeoutError(f"compiling a schema didn't finish within {_TIMEOUT_SECONDS} seconds") from None
     errors = run.stderr.decode(errors="replace")
     if run.returncode > 0 and errors.startswith("Traceback"):
-        raise OSError(f"a schema's compiler can't run: {errors.splitlines()[-1]}")
+        raise OSError(f"the schema compiler can't run: {errors.splitlines()[-1]}")
     return run.returncode, errors

@@ -11,8 +11,8 @@ from typing import Any, Final, Protocol, Self
 
 ROUNDING_ADVICE: Final = "to round it, use double(), timestamp() or duration()"
 DIVISION_ADVICE: Final = (
-    "a division of whole numbers has dropped its remainder; to keep it, divide by a double, as in value.cents / 100.0,"
-    " and to drop it, put int() around the division"
+    "a division of whole numbers has dropped its remainder; to keep the fraction, divide by a double, as in "
+    "value.cents / 100.0. To drop it on purpose, put int() around the division"
 )
 
 

@@ -68,7 +68,7 @@ def read_frame(data: bytes, *, indexed: bool = False, at: int = 0, end: int | No
         return Frame(name), at
     count, at = _read_number(data, at, end)
     if count > _MOST_INDEXES:
-        raise MisfitError("the indexes of a Protobuf message are missing after the schema id")
+        raise MisfitError("the Protobuf message indexes are missing after the schema id")
     indexes = []
     for _ in range(count):
         index, at = _read_number(data, at, end)
@@ -83,7 +83,7 @@ def _read_number(data: bytes, at: int, end: int) -> tuple[int, int]:
         number |= (byte & 0x7F) << shift
         if not byte & 0x80 and not number & 1:
             return number >> 1, at + shift // 7 + 1
-    raise MisfitError("the indexes of a Protobuf message are missing after the schema id")
+    raise MisfitError("the Protobuf message indexes are missing after the schema id")
 
 
 def _encode_number(number: int) -> bytes:
@@ -97,7 +97,7 @@ def _encode_number(number: int) -> bytes:
 def name_other_framing(value: bytes) -> str | None:
     """The framing that an invalid value seems to have, if it is one that Sluice doesn't read."""
     if len(value) >= _APICURIO_PREFIX and value[:PREFIX] == bytes(PREFIX):
-        return "Apicurio's id of 8 bytes"
+        return "Apicurio's 8-byte id"
     if len(value) >= _GLUE_PREFIX and value[:2] in (b"\3\0", b"\3\5"):
         return "the framing of AWS Glue's registry"
     if len(value) >= _SINGLE_OBJECT_PREFIX and value[:2] == b"\xc3\1":

@@ -56,7 +56,7 @@ _PATTERN_FAULTS: Final = (
         r"\[[^\]]*(\\[wdsWDS]-[^\]]|[^\[\\]-\\[wdsWDS])",
         r"a hyphen next to a class such as \w is not a range; write it as \-",
     ),
-    (r"\{\d*,?\d{3,}\}", "it is too large when its repetitions are written out; limit the length with maxLength"),
+    (r"\{\d*,?\d{3,}\}", "it is too large when its repetitions are expanded; limit the length with maxLength"),
 )
 
 
@@ -263,7 +263,7 @@ class JsonSchema:
             return orjson.dumps(prepare_json(value, self.top), option=orjson.OPT_NON_STR_KEYS)
         except (TypeError, ValueError, RecursionError):
             raise MisfitError(
-                "it has a part that JSON can't hold, such as bytes, a duration, NaN or unknown fields"
+                "it contains something that JSON can't represent, such as bytes, a duration, NaN or unknown fields"
             ) from None
 
     def _require_valid(self, payload: bytes) -> bytes:
@@ -295,7 +295,7 @@ def _parse_with(payload: bytes, parse_number: Callable[[str], Any]) -> Any:
 
     def make_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         if len(made := dict(pairs)) < len(pairs):
-            raise MisfitError("an object has a key twice, and would lose one of its values")
+            raise MisfitError("an object contains the same key twice, so one of the two values would be lost")
         return made
 
     try:

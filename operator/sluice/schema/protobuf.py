@@ -55,7 +55,7 @@ class ProtobufSchema:
         try:
             self._class: Any = GetMessageClass(self.message)
         except RecursionError:
-            raise ValueError("its messages contain each other in a chain of more than about 400") from None
+            raise ValueError("its message types are nested more than about 400 levels deep") from None
 
     def find_message(self, indexes: Sequence[int]) -> str | None:
         """The full name of the message that a frame's indexes lead to."""

@@ -61,7 +61,7 @@ class MessageComparison:
         likeness = judge_likeness(reader, writer)
         change = f"values are read as {reader.full_name}, and written as {writer.full_name}"
         if likeness is TypeLikeness.UNRELATED or (likeness is TypeLikeness.REPLACED and not are_named):
-            remedy = "set spec.schema.message to the message of the values"
+            remedy = "set spec.schema.message to the message type that the values use"
             self._break(writer, (), f"{change}, which is a different message; {remedy}", {}, lambda _: True)
         elif likeness in (TypeLikeness.SIMILAR, TypeLikeness.REPLACED):
             self._add(ChangeVerdict.UNKNOWN, writer.name, f"{change}, which may have a different meaning")

@@ -139,11 +139,13 @@ def fill_message(message: Any, view: Any) -> None:
             if name in _JSON and json_format.MessageToDict(message) != view:
                 raise OverflowError(name)
         except (json_format.Error, TypeError, ValueError, OverflowError):
-            raise MisfitError(f"it isn't a {name} in JSON, or has a number that a double rounds") from None
+            raise MisfitError(
+                f"it isn't a {name} in JSON, or contains a number that a double can't represent exactly"
+            ) from None
     elif name in _WRAPPERS:
         _fill_field(message, fields["value"], view)
     elif not isinstance(view, dict):
-        raise MisfitError(f"a {name} can't be made of a value of the type {type(view).__name__}")
+        raise MisfitError(f"a {name} can't be created from a value of the type {type(view).__name__}")
     elif UNKNOWN_FIELDS in view:
         raise MisfitError(
             f"its {name} would lose fields that the source's schema doesn't define; list each field that you want "
@@ -180,7 +182,7 @@ def _fill_field(message: Any, field: Any, value: Any) -> None:
         else:
             target.extend([_convert_scalar(field, item) for item in value])
     except (TypeError, ValueError, KeyError, OverflowError):
-        raise MisfitError(f"{field.full_name} has a value of another type, or out of its range") from None
+        raise MisfitError(f"{field.full_name} has a value that is of the wrong type or out of range") from None
 
 
 def _prepare_json(value: Any) -> Any:

@@ -72,7 +72,7 @@ def round_to_float(number: float) -> float | None:
 
 
 FLOAT: Final[Types] = (
-    ValueType(float, allows=lambda number: round_to_float(number) == float(number), words="a float of 32 bits"),
+    ValueType(float, allows=lambda number: round_to_float(number) == float(number), words="a 32-bit float"),
 )
 
 

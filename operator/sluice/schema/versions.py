@@ -68,7 +68,10 @@ class VersionFinder:
         if frame is not None and frame.indexes != self.find_indexes(version):
             # Protobuf parses the bytes of another message without an error.
             name = cast("ProtobufSchema", self.compile(version)).find_message(frame.indexes)
-            raise MisfitError(f"it is another message of {frame} than the topic's: {name or list(frame.indexes)}")
+            raise MisfitError(
+                f"it uses a message type of {frame} that differs from the topic's message type: "
+                f"{name or list(frame.indexes)}"
+            )
         return self.compile(version)
 
     def find_indexes(self, version: SchemaVersion) -> tuple[int, ...]:

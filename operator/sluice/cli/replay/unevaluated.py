@@ -66,7 +66,7 @@ def explain_listing(job: ReplayJob, context: str | None) -> list[str]:
     words += ["--unevaluated", "All", *list_place_flags(job.namespace, context)]
     caveats = (f"note: {caveat}" for caveat in _list_caveats(job.spec, select, plan, topic))
     command = "\n".join(map(escape_controls, shlex.join(words).split("\n")))
-    return ["to list them (for one cause, write its name in place of All):", f"  {command}", *caveats]
+    return ["to list them (to list only one cause, replace All with its name):", f"  {command}", *caveats]
 
 
 def _has_source_schema(plan: ReplayPlan) -> bool:

@@ -44,7 +44,9 @@ ROUTINE_SECONDS: Final = 5.0
 """Time in which a batch begins to look at the subjects of unchanged Topics. The others come first in the next batch."""
 _PATIENCE: Final = timedelta(minutes=5)
 """Time for which a Topic keeps its conditions while the registry is too busy to answer."""
-_WAITS_FOR_TURN: Final = "requests to the schema registry are paced, and this Topic waits for its turn"
+_WAITS_FOR_TURN: Final = (
+    "Sluice limits the rate of its requests to the schema registry, so this Topic is waiting for its turn"
+)
 _READY: Final = ConditionType.SCHEMA_READY
 _UNDECIDED: Final = (Reason.REGISTRY_UNREACHABLE, Reason.PROGRESSING)
 
@@ -194,7 +196,10 @@ async def _sync_subject(
     def permit(written: str) -> None:
         if (owner := owners.get(written, topic.key)) != topic.key:
             remedy = "change the schema in that Topic, or set a different schema.subject"
-            why = f"{owner} registers in subject {written}, and that subject doesn't contain this definition: {remedy}"
+            why = (
+                f"{owner} registers the schemas of subject {written}, and that subject doesn't contain this "
+                f"definition: {remedy}"
+            )
             raise UserError(Reason.SCHEMA_NOT_REGISTERED, why)
 
     current, versions = await find_current_version(client, subject, spec)
@@ -288,7 +293,7 @@ def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: S
     if stored is None or (stored.id, stored.hash) != (status.id, status.hash):
         context.events.publish(topic, "Normal", Reason.SCHEMA_ACCEPTED, ". ".join([message, *notes]))
     if status.subject and status.version != status.versions[-1].version:
-        message += f", which also has the later {name_version(status.versions[-1])}"
+        message += f". The subject's latest version is {name_version(status.versions[-1])}"
     if status.subject and status.guid is None:
         message += ". The registry doesn't provide GUIDs, so records with a GUID in a header are treated as invalid"
     return StepReport({"schema_": status}, [make_condition(_READY, True, Reason.SCHEMA_ACCEPTED, message)])

@@ -158,7 +158,7 @@ class UserPrincipals(RotatingCredentials):
             changes.append("create a principal with a new password (SCRAM-SHA-512) and this User's ACLs")
         else:
             login = found.issued.login
-            changes += [f"remove what is left of {name}" for name in self._list_left_over({login, *found.listed})]
+            changes += [f"finish removing {name}" for name in self._list_left_over({login, *found.listed})]
             for name in [login, *(verdict.login.name for verdict in verdicts if not verdict.ends)]:
                 password = name == login and self._lacks_password(await self._access_of(login))
                 unwanted = self._state(name).scram.keys() - {SCRAM} if name == login else set()

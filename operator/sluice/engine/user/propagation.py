@@ -127,7 +127,9 @@ class LoginBrokers:
             async with asyncio.timeout(ANSWER_SECONDS):
                 return await question(broker.id)
         except (TimeoutError, KafkaError) as error:
-            logger.info("broker %d doesn't report on logins: %s", broker.id, str(error) or "the request timed out")
+            logger.info(
+                "broker %d doesn't report the state of its logins: %s", broker.id, str(error) or "the request timed out"
+            )
             self._late.add(broker.id)
             return None
 

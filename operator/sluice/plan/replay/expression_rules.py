@@ -54,14 +54,14 @@ def explain_changed_rules(
     if _migrates(spec):
         change = "migrate values differently"
     elif is_before_0_3 or plan.expression_rules is not None or _may_differ_from_0_3(spec, schemas):
-        change = "select other records by spec.select.value.cel"
+        change = "select different records with spec.select.value.cel"
     else:
         return None
     return (
-        f"the replay needs new workers, but another release of Sluice began it, and workers of this release may"
-        f" {change} (see the upgrade notes). Records committed so far stay in the target. To copy the rest by this"
-        " release's rules, create another ReplayJob whose range begins at status.progress.positions. To copy the whole"
-        " range again, delete this ReplayJob and apply it with another spec.runId"
+        "the replay needs new workers, but it was started by another release of Sluice. Workers of this release may "
+        f"{change} (see the upgrade notes). Records committed so far stay in the target. To copy the rest with this "
+        "release, create another ReplayJob whose range begins at status.progress.positions. To copy the whole range "
+        "again, delete this ReplayJob and apply it with another spec.runId"
     )
 
 

@@ -55,7 +55,7 @@ class SchemaVerdict:
             if not retained.isdisjoint((version.id, version.guid)):
                 why = "still has records"
             elif unnamed and version.guid is None:
-                why = "may be the version of records with an unknown GUID"
+                why = "may have been used for records whose GUID is unknown"
             else:
                 continue
             return [replace(problem, message=f"{name_version(version)} {why}, and {problem.message}")]
@@ -65,8 +65,8 @@ class SchemaVerdict:
         """The message while it isn't known whether the versions of ``unless_gone`` have records."""
         names = join_some(list(dict.fromkeys(name_version(version) for version, _ in self.unless_gone)))
         return (
-            f"the new schema is accepted only if the topic and its archives have no records of {names}. Sluice reads"
-            " them to find out: see status.verification"
+            f"the new schema is accepted only if the topic and its archives have no records of {names}. Sluice reads "
+            "the topic and its archives to check this: see status.verification"
         )
 
 

@@ -166,7 +166,7 @@ class PrincipalVerdict(LoginVerdict):
                 f"{stays}. Sluice can't list the members of the User's groups ({self.list_error}). In addition, "
                 f"{_CAVEAT}"
             )
-        return f"{stays}. No group member from before the rotation is left, but {_CAVEAT}"
+        return f"{stays}. The User's groups have no members left from before the rotation, but {_CAVEAT}"
 
 
 @dataclass(frozen=True)
@@ -207,7 +207,7 @@ def assess_former_principal(
 def describe_displacement(policy: UserKeys) -> str:
     """The reason for the end of a former principal at the next rotation, for the audit log."""
     unused_for = describe_duration(unused_time(policy))
-    return f"the next rotation is due, and no client has been seen with it for {unused_for}"
+    return f"the next rotation is due, and no client has been seen using it for {unused_for}"
 
 
 def merge_quotas(quotas: Mapping[str, float], changes: Mapping[str, float | None]) -> dict[str, float]:

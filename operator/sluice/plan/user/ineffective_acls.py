@@ -158,8 +158,8 @@ def operations_problem(resource: str, name: str | None, operations: Iterable[str
     hints = "".join(_HINTS.get((resource, op), "") for op in useless)
     rule = f"the ACL on {resource} {name}" if name is not None else f"the ACL on {resource}"
     return (
-        f"{rule} has {' and '.join(useless)}, which Kafka never checks for a {resource}: set operations to some of"
-        f" {', '.join(_CHECKED[resource])}, or to All{hints}"
+        f"{rule} has {' and '.join(useless)}, which Kafka never checks for a {resource}: set operations to one or "
+        f"more of {', '.join(_CHECKED[resource])}, or to All{hints}"
     )
 
 

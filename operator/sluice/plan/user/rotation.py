@@ -348,8 +348,8 @@ def describe_leftover_logins(user: User, listed: Collection[str], *, revoked: bo
         return ""
     own = "" if name in listed else f", and brokers refuse credentials for the name {name} itself"
     return (
-        f"{name_items('login', sorted(listed), 'remain')} valid from before this User was changed to authentication: "
-        f"External{own}. To change that, delete this User and create it again"
+        f"{name_items('login', sorted(listed), 'remain')} valid although this User was changed to authentication: "
+        f"External{own}. To fix this, delete this User and create it again"
     )
 
 

@@ -49,6 +49,7 @@ def warn_of_other_listener(user: User, cluster: Cluster) -> str:
     if login is None or login.type.value == SCRAM or SCRAM not in scram_mechanisms(user.spec):
         return ""
     return (
-        f"The Secret contains the addresses at which Sluice itself logs in with {login.type.value}. If that port "
-        f"doesn't also accept {SCRAM}, give your clients the addresses of a port that does"
+        "The Secret contains the broker addresses that Sluice itself uses, and Sluice logs in there with "
+        f"{login.type.value}. If their port doesn't also accept {SCRAM}, give your clients the addresses of a port "
+        "that does"
     )

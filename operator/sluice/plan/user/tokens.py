@@ -143,9 +143,9 @@ def issuer_change_problem(user: User, claim: SubjectClaim, owned: Collection[str
         return None
     return Problem(
         Reason.INVALID_SPEC,
-        f"this User used the tokens of listener {had.listener}, but listener {claim.listener.name} accepts tokens of"
-        f" another issuer or audience: if the subject {claim.subject} is the same client there, set spec.listener:"
-        f" {claim.listener.name}",
+        f"this User used the tokens of listener {had.listener}, but listener {claim.listener.name} accepts tokens of "
+        f"another issuer or audience: if the subject {claim.subject} identifies the same client on that listener, set "
+        f"spec.listener: {claim.listener.name}",
     )
 
 
@@ -184,7 +184,7 @@ def find_subject_problem(cluster: Cluster, user: User, claim: SubjectClaim, stat
     if others := sorted(set(state.holders) - {user_name(user)}):
         return Problem(
             Reason.CONFLICT,
-            f"the subject {claim.subject} belongs to {principal(others[0])}, and a token can log in as only one User: "
+            f"the subject {claim.subject} belongs to {principal(others[0])}, and a token can identify only one User: "
             "specify another subject or ServiceAccount, or delete one of the two Users",
         )
     return None

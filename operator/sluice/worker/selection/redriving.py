@@ -230,7 +230,7 @@ class RedriveRouting:
             return f"its target {why}, and has partitioner: Custom, so Sluice can't choose a partition"
         pointer = f"it points to offset {origin.offset} of {topic}-{origin.partition}"
         if letter.lack is MissingOriginal.RESTORED:
-            return f"{pointer}, but the topic was restored from an archive since then, with other offsets"
+            return f"{pointer}, but the topic was restored from an archive since then, which changed its offsets"
         if letter.lack is MissingOriginal.YOUNGER:
             return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"
         return f"{pointer}, where there is no record (it may have been deleted)"

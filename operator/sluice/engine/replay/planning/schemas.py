@@ -203,8 +203,8 @@ def _restore_schemas(spec: ReplayJobSpec, found: Schemas, planned: TopicPlan) ->
             return state
         raise UserError(
             Reason.SCHEMA_INVALID,
-            f"the ledger has lost schema {frozen}, which this replay uses, and {where} now has a different schema: "
-            f"restore {frozen} there until the replay has ended, or create another ReplayJob",
+            f"this replay uses schema {frozen}, but Sluice's stored copy of it is lost, and {where} now has a "
+            f"different schema: restore {frozen} there until the replay has ended, or create another ReplayJob",
         )
 
     def restore_one(frozen: str | None, schema: Schema | None, where: str) -> Schema | None:

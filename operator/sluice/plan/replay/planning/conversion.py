@@ -162,7 +162,11 @@ def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str 
         return None
     lost = (text for verdict, text in _list_losses(spec, observed.schemas) if verdict is ChangeVerdict.BREAKING)
     return next(
-        (f"{text}. If the range has no such records, or they may be left out, {_LENIENT}" for text in lost), None
+        (
+            f"{text}. If the range contains no such records, or if you want to leave them out, {_LENIENT}"
+            for text in lost
+        ),
+        None,
     )
 
 
@@ -236,9 +240,9 @@ def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Sche
         topic = spec.target.topic if source.key_versions else spec.source.topic
         named = _name_topic(spec, target=bool(source.key_versions))
         return (
-            f"keys have schema ids, and those of {named} aren't known, so they can't be translated: set"
-            " spec.schema.keyFraming: Confluent and spec.schema.registry in its Topic, and register the keys' schemas"
-            f" in subject {topic}-key"
+            f"the schema ids in keys can't be translated, because the key schemas of {named} aren't known: set "
+            "spec.schema.keyFraming: Confluent and spec.schema.registry in its Topic, and register the keys' schemas "
+            f"in subject {topic}-key"
         )
     moves = any(mapping.key for mapping in observed.schemas.mappings)
     if moves and spec.target.partitioning is not TargetPartitioning.BY_KEY:
@@ -315,7 +319,7 @@ def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str
     losses = [text for _, text in gravest_first]
     if spec.select is not None and spec.select.value is not None and (source := schemas.read_by) is not None:
         losses += (
-            f"version {version.number} of topic {spec.source.topic} may not be readable in the current shape "
+            f"version {version.number} of topic {spec.source.topic} may not be readable with the current schema "
             f"({describe_difference(found)}): spec.select.value.onError determines what happens to such records"
             for version in source.versions
             if (found := _compare(source.text, version.text)) and found.verdict is ChangeVerdict.BREAKING
