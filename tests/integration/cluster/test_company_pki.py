@@ -194,7 +194,7 @@ async def test_a_running_cluster_changes_to_the_companys_ca_and_back(world: Worl
     assert await trusted(world) == own
 
     await provide(world, "ca", company.files())
-    assert "keys.clientsCa: in Secret ca, the CAs of listeners and of clients are the same" in await ready_message(
+    assert "keys.clientsCa: in Secret ca, the listeners' CA and the clients' CA are the same" in await ready_message(
         world
     )
     assert set(certificates_in(await trusted(world))) == {own, company.pem, ROOT.pem}

@@ -74,8 +74,8 @@ async def test_the_api_server_refuses_fields_that_do_not_fit_together(here: Worl
         (own | {"subject": "a"}, "subject has no effect"),
         (own | {"schemaId": 2, "versions": [{"definition": V1}]}, "id or guid in each"),
         (own | {"against": "All"}, "need the earlier versions"),
-        (own | {"message": "Order"}, "is for format Protobuf"),
-        (own | {"checkFormats": False}, "is for format JSONSchema"),
+        (own | {"message": "Order"}, "applies only to format Protobuf"),
+        (own | {"checkFormats": False}, "applies only to format JSONSchema"),
     ]
     for schema, why in cases:
         with pytest.raises(KubeError, match=why):

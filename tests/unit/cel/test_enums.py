@@ -128,7 +128,7 @@ def test_an_avro_enum_is_its_name_in_all_else(text):
 def test_a_number_that_the_enum_lacks_has_no_name():
     newer = b"\x08\x09"
     assert select("Protobuf", "value.status == 9 && value.status != 'NEW' && value.status > 'DELIVERED'", newer)
-    with pytest.raises(NotEvaluatedError, match="enumName got a value that is invalid"):
+    with pytest.raises(NotEvaluatedError, match="enumName was called with a value that is invalid"):
         select("Protobuf", "enumName(value.status) == ''", newer)
 
 
@@ -162,5 +162,5 @@ def test_a_time_keeps_its_unit_until_an_expression_computes_with_it():
     assert (type(kept), kept.unit, kept) == (TimeCount, "timestamp-millis", 1_793_491_200_123)
     assert (type(computed), compared, time) == (int, True, datetime(2026, 11, 1, 0, 0, 0, 123_000, UTC))
     assert migrate("duration(value.opens)", *written) == timedelta(seconds=90)
-    with pytest.raises(NotEvaluatedError, match="timestamp got a value that is invalid"):
+    with pytest.raises(NotEvaluatedError, match="timestamp was called with a value that is invalid"):
         migrate("timestamp(value.opens)", *written)

@@ -62,7 +62,7 @@ def test_what_gives_the_expected_result_gets_no_warning(text):
 
 def test_bytes_whose_base64_looks_like_a_word_are_offered_in_both_meanings():
     refusal = check("Avro", "value.token == 'AAEC'").refusal
-    assert r"it stands for b'\x00\x01\x02'" in refusal
+    assert r"it decodes to b'\x00\x01\x02'" in refusal
     assert read_suggestion(refusal) == "value.token == b'AAEC'"
 
 

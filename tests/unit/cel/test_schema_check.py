@@ -175,7 +175,7 @@ OLD, NEW = (SchemaText("Avro", json.dumps(make_record("Order", id="long", **{n: 
 
 def test_a_selection_never_sees_a_field_that_only_an_earlier_version_has():
     schema = Schema("Avro", NEW.definition, "Confluent", 2, versions=(SchemaVersion(OLD, 1), SchemaVersion(NEW, 2)))
-    assert "a value has the shape of the current version" in check(schema, "value.cents > 1").refusal
+    assert "each value is read with the current version" in check(schema, "value.cents > 1").refusal
     refusal, warning = check(schema, "has(value.cents) ? value.cents > 100 : value.total > 1")
     assert refusal is None
     assert "fits another version" in warning

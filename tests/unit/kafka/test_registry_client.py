@@ -82,7 +82,7 @@ def answer_version(**fields):
         (lambda _: web.Response(status=404), WaitingError, "correct schemaRegistry.url"),
         (lambda _: web.Response(text="<html>"), WaitingError, "correct schemaRegistry.url"),
         (lambda _: web.Response(status=503), WaitingError, "status 503"),
-        (lambda _: web.json_response({"a": 1}), WaitingError, "doesn't list the versions"),
+        (lambda _: web.json_response({"a": 1}), WaitingError, "returned the versions of"),
         (lambda _: web.Response(body=bytes(2**20 + 1)), UserError, "more than 1 MiB"),
         (lambda _: web.json_response(list(range(201))), UserError, "more than 200 versions"),
         (answer_version(), UserError, "more than 100 references"),
@@ -91,7 +91,7 @@ def answer_version(**fields):
             WaitingError,
             "limiting the rate of requests",
         ),
-        (answer_version(schemaType="XML"), WaitingError, "doesn't describe a version"),
+        (answer_version(schemaType="XML"), WaitingError, "returned a version of"),
     ],
 )
 async def test_other_answers_end_in_a_message(answer, error, why):

@@ -191,7 +191,7 @@ def test_what_has_no_bytes_takes_no_time_and_isnt_read_by_the_billion(
     monkeypatch.setattr("sluice.schema.avro_decoding._MOST_PARTS", 20_000)
     judged = avro(schema)
     assert misfit(judged, value) is None
-    with pytest.raises(MisfitError, match="too many parts"):
+    with pytest.raises(MisfitError, match="too many elements"):
         in_little_memory(lambda: read(judged, value))
 
 

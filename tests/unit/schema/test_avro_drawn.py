@@ -133,7 +133,7 @@ def test_damaged_values_are_refused_or_converted_rightly_one_by_one_and_in_batch
                 continue
             assert (written, index in invalid, misfit(reader, converted)) == (b"id" + converted, False, None), seed
             if isinstance(same := convert(writer.resolve(writer), payload), str):
-                assert "too many parts" in same, seed  # items without bytes, by the million
+                assert "too many elements" in same, seed  # items without bytes, by the million
             else:
                 ours, theirs = (fastavro.schemaless_reader(BytesIO(one), their_writer) for one in (same, payload))
                 assert is_alike(ours, theirs), seed

@@ -19,13 +19,13 @@ from tests.unit.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, misfit
     ("schema", "told"),
     [
         ("strin", "there is no type strin"),
-        (5, "a type is a name"),
+        (5, "a type has to be a name"),
         ({"name": "a"}, 'an object needs a "type"'),
         ({"type": ["null", "int"]}, 'an object needs a "type", which is a name'),
         ({"type": "record", "fields": []}, 'needs a "name"'),
         ({"type": "record", "name": "a-b", "fields": []}, "a-b can't be the name of a type"),
         ({"type": "record", "name": "int", "fields": []}, "int can't be the name of a type"),
-        ({"type": "record", "name": "A"}, 'a record needs "fields"'),
+        ({"type": "record", "name": "A"}, 'a record needs a list in "fields"'),
         ({"type": "record", "name": "A", "fields": [{"name": "x"}]}, 'at A: field 0 needs a "name"'),
         ({"type": "record", "name": "A", "fields": [{"name": "x", "type": "B"}]}, "at A.x: there is no type B"),
         ({"type": "record", "name": "A", "fields": [{"name": "x", "type": "int"}] * 2}, "there are two fields x"),
@@ -36,8 +36,8 @@ from tests.unit.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, misfit
         ({"type": "enum", "name": "E", "symbols": "A"}, 'an enum needs "symbols"'),
         ({"type": "fixed", "name": "F", "size": -1}, 'the type "fixed" needs a "size"'),
         (["null", ["int"]], "a union can't contain a union"),
-        (["int", "int"], "a union has int twice"),
-        (["string", {"type": "string", "logicalType": "uuid"}], "a union has string twice"),
+        (["int", "int"], "a union contains int twice"),
+        (["string", {"type": "string", "logicalType": "uuid"}], "a union contains string twice"),
     ],
 )
 def test_what_is_no_schema_is_told_where(schema: Any, told: str) -> None:
@@ -148,7 +148,7 @@ def test_types_come_from_imports_in_any_order_and_under_any_name() -> None:
 @pytest.mark.parametrize(
     ("imports", "told"),
     [
-        ({}, "at Order.f0: there is no type A; define it before it is named, or add it to imports"),
+        ({}, "at Order.f0: there is no type A; define it before it is used, or add it to imports"),
         ({"A": holding("A", "strin")}, "in the import A: at A.f0: there is no type strin"),
         ({"A": holding("A", holding("Order"))}, "there are two types Order"),
         ({f"A{n}": "int" for n in range(101)}, "more than 100 imports"),

@@ -149,7 +149,11 @@ def test_bytes_at_the_top_have_no_length_in_confluents_framing() -> None:
 
 @pytest.mark.timeout(30)
 @pytest.mark.parametrize(
-    ("added", "reason"), [(("null", {"default": None}), "too many parts"), (("string", {"default": "x" * 999}), "grow")]
+    ("added", "reason"),
+    [
+        (("null", {"default": None}), "too many elements"),
+        (("string", {"default": "x" * 999}), "too large after conversion"),
+    ],
 )
 def test_a_few_bytes_dont_become_endless_work_or_output(added: Any, reason: str) -> None:
     plan = avro(array(order(x=added))).resolve(avro(array(order())))

@@ -130,7 +130,11 @@ def test_a_file_can_be_a_descriptor_in_base64_as_registries_have_it(encoded: set
         (PROTO3 + 'import "a.proto";', {"a.proto": "message {"}, r"^a\.proto: line 1, column 9: Expected message name"),
         (PROTO3 + 'import "shop/money.proto";', {}, r"it imports shop/money\.proto, which isn't among its imports"),
         (PROTO3, {}, "it has no message"),
-        (PROTO3 + "".join(f"message M{n} {{ M{(n + 1) % 3000} m = 1; }}" for n in range(3000)), {}, "in a chain"),
+        (
+            PROTO3 + "".join(f"message M{n} {{ M{(n + 1) % 3000} m = 1; }}" for n in range(3000)),
+            {},
+            "nested more than about 400",
+        ),
         (PROTO3 + "message A {" * 5000, {}, "nest"),
         *((MONEY, {name: ""}, "can't be the name of an import") for name in ("../a", "/a", "a/../../b", "a=b", "a:b")),
     ],

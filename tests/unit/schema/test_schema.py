@@ -64,7 +64,7 @@ AVRO = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "lo
 def test_avro_is_told_as_json_schema_is() -> None:
     assert find_schema_error(said(AVRO, format="Avro")) is None
     assert find_schema_error(said({"type": "recrd"}, format="Avro")) == (
-        "spec.schema.definition isn't a valid Avro schema: there is no type recrd; define it before it is named, or"
+        "spec.schema.definition isn't a valid Avro schema: there is no type recrd; define it before it is used, or"
         " add it to imports"
     )
     judged = make_validator(Schema.of(said(AVRO, format="Avro", framing="Confluent")))

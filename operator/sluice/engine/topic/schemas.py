@@ -293,7 +293,7 @@ def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: S
     if stored is None or (stored.id, stored.hash) != (status.id, status.hash):
         context.events.publish(topic, "Normal", Reason.SCHEMA_ACCEPTED, ". ".join([message, *notes]))
     if status.subject and status.version != status.versions[-1].version:
-        message += f". The subject's latest version is {name_version(status.versions[-1])}"
+        message += f". The subject also contains the newer {name_version(status.versions[-1])}"
     if status.subject and status.guid is None:
         message += ". The registry doesn't provide GUIDs, so records with a GUID in a header are treated as invalid"
     return StepReport({"schema_": status}, [make_condition(_READY, True, Reason.SCHEMA_ACCEPTED, message)])

@@ -55,7 +55,7 @@ class SchemaVerdict:
             if not retained.isdisjoint((version.id, version.guid)):
                 why = "still has records"
             elif unnamed and version.guid is None:
-                why = "may have been used for records whose GUID is unknown"
+                why = "may have been used for records with an unknown GUID"
             else:
                 continue
             return [replace(problem, message=f"{name_version(version)} {why}, and {problem.message}")]

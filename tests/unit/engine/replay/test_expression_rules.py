@@ -66,12 +66,12 @@ async def test_it_stops_before_new_workers_could_select_other_records(world, rel
         put_topic(world, topicName="source", schema=schema)
     await begin_before_the_upgrade(world, release, **where(cel))
     await lose_workers(world)
-    check_stopped(world, "may select other records")
+    check_stopped(world, "may select different records")
     world.delete(world.job.key)
     await world.job.reconcile()
     world.job.apply(uid="2", **where(cel))
     await world.job.reconcile(3)
-    check_stopped(world, "may select other records")
+    check_stopped(world, "may select different records")
 
 
 async def test_a_migration_stops_when_another_parallelism_calls_for_new_workers(world):

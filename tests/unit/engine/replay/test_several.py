@@ -139,9 +139,7 @@ async def test_values_of_each_topic_go_by_its_own_schemas_as_they_were(world: Wo
     world.restart()
     error = await world.job.expect_error()
     assert isinstance(error, UserError)
-    assert f"the ledger has lost schema {LONG.hash}, which this replay uses, and topic payments has another" in str(
-        error
-    )
+    assert f"schema {LONG.hash}, but Sluice's stored copy of it is lost, and topic payments now has" in str(error)
 
 
 async def test_batches_of_all_topics_go_whole_where_nothing_is_asked_of_their_records(world: World) -> None:

@@ -90,7 +90,7 @@ async def test_a_subject_is_adopted_and_a_revert_registers_nothing(world, client
     schema = await resolve(world, key)
     assert (schema.schema_id, schema.definition) == (first, V1)
     assert [version.id for version in schema.versions] == [first, second]
-    assert "also has the later version 2" in world.message(key, "SchemaReady")
+    assert "also contains the newer version 2" in world.message(key, "SchemaReady")
     assert client.get_versions(f"{name}-value") == [1, 2]
 
 

@@ -344,7 +344,7 @@ async def test_another_way_to_authenticate_is_a_rotation(world: World) -> None:
     assert "user.crt" in await apply_user(world, "TLS")
     assert lets_in(world, first)
     await apply_user(world, "External")
-    assert "remain valid from before this User was changed to authentication: External" in world.message(USER_KEY)
+    assert "remain valid although this User was changed to authentication: External" in world.message(USER_KEY)
 
 
 async def test_without_logins_in_the_cluster_nothing_changes_and_the_condition_says_why(world: World) -> None:

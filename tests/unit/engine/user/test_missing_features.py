@@ -130,5 +130,5 @@ async def test_a_password_for_a_port_that_sluice_uses_with_a_token_gets_a_warnin
     plain, scram = put_user(world, "plain", ACLS_ONLY), put_user(world, "scram", WITH_PASSWORD)
     await world.settle(plain, scram)
     assert world.condition(scram) == ("True", "Ready")
-    assert "itself logs in with AWS_MSK_IAM. If that port doesn't also accept SCRAM-SHA-512" in world.message(scram)
-    assert "that port" not in world.message(plain)
+    assert "logs in there with AWS_MSK_IAM. If their port doesn't also accept SCRAM-SHA-512" in world.message(scram)
+    assert "their port" not in world.message(plain)

@@ -76,7 +76,7 @@ def test_a_new_acl_with_an_operation_that_has_no_effect_is_refused_with_those_th
     (refusal,), _ = check_user_acls(group("Read", "Write"), group("Read"))
     assert refusal == (
         "the ACL on Group billing has Write, which Kafka never checks for a Group: set operations to "
-        "some of Read, Delete, Describe, DescribeConfigs, AlterConfigs, or to All (Read also lets a "
+        "one or more of Read, Delete, Describe, DescribeConfigs, AlterConfigs, or to All (Read also lets a "
         "consumer commit offsets)"
     )
     assert check_user_acls(group("Write"), group("Read", "Write")) == ([], [refusal])

@@ -86,13 +86,13 @@ def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target
     [
         (TIME, "value", avro(MICROS, 0), "more precise than timestamp-micros; to round it, use"),
         (TIME, "{'a': value.a + duration('1s')}", TIME, "exact value and duration; to round it, use"),
-        (TIME, "{'wait': value.a}", TIME, "Duration can't be made of"),
+        (TIME, "{'wait': value.a}", TIME, "Duration can't be created from"),
         (text(2**64), "{'a': value.a == 1.0}", text(0), "exact value and double"),
         (text(2**64), "value", avro("double", 0), "can't hold it exactly"),
         (text(2**53 + 1), "{'weight': value.a}", TIME, "can't hold its value exactly"),
-        (text(2**53 + 1), "{'extra': value}", TIME, "a number that a double rounds"),
-        (text('1,"a":2'), "value", text(0), "has a key twice"),
-        (avro("bytes", b"\xff"), "{'a': string(value.a)}", text(0), "string got a value that is invalid"),
+        (text(2**53 + 1), "{'extra': value}", TIME, "a number that a double can't represent"),
+        (text('1,"a":2'), "value", text(0), "contains the same key twice"),
+        (avro("bytes", b"\xff"), "{'a': string(value.a)}", text(0), "string was called with a value that is invalid"),
         (UNKNOWN_FIELD, "value", TIME, "would lose fields that the source's schema doesn't define"),
         (UNKNOWN_FIELD, "value", text(0), "unknown fields"),
     ],
@@ -104,5 +104,5 @@ def test_a_record_that_would_lose_something_is_invalid(source, cel, target, caus
 
 def test_a_default_is_not_added_at_the_cost_of_a_doubled_key():
     new = compile_schema(SchemaText("JSONSchema", '{"required": ["b"], "properties": {"b": {"default": 0}}}'))
-    with pytest.raises(MisfitError, match="has a key twice"):
+    with pytest.raises(MisfitError, match="contains the same key twice"):
         new.make_converter(compile_schema(JSON.text))(b'{"a": 1, "a": 2}')

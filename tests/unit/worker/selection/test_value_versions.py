@@ -102,7 +102,7 @@ def test_a_batch_with_hundreds_of_different_ids_has_each_record_counted():
 @pytest.mark.parametrize(
     ("framing", "value", "headers", "hint"),
     [
-        ("Confluent", bytes(8) + b"\7" + PAYLOAD, [], "Apicurio's id of 8 bytes"),
+        ("Confluent", bytes(8) + b"\7" + PAYLOAD, [], "Apicurio's 8-byte id"),
         ("Confluent", PAYLOAD, [("apicurio.value.globalId", bytes(8))], "Apicurio's headers"),
         ("Confluent", b"\3\0" + b'"' * 16 + PAYLOAD, [], "AWS Glue's registry"),
         ("None", b"\xc3\1" + b"\7" * 8 + PAYLOAD, [], "Avro's single-object encoding"),
@@ -134,7 +134,7 @@ def test_another_protobuf_message_of_the_same_file_is_invalid():
     schema = with_versions({1: text}, "Protobuf")
     records = [(in_front(1) + b"\0\x08\7", []), (b"\x08\7", [(HEADER, by_guid(1) + b"\0")])]
     assert select(schema, "value.id == 7", *records) == [0, 1]
-    assert "another message of schema id 1" in make_validator(schema)(in_front(1) + b"\2\2\x08\7")[0]
+    assert "a message type of schema id 1 that differs" in make_validator(schema)(in_front(1) + b"\2\2\x08\7")[0]
 
 
 @pytest.mark.parametrize(

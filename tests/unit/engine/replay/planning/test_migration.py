@@ -269,7 +269,7 @@ async def test_versions_that_dont_fit_into_the_ledger_are_refused(listed, monkey
 
 async def test_a_selection_warns_of_a_version_that_has_no_current_shape(listed):
     await plan(listed, select={"value": {"cel": "value.id == 1"}})
-    assert "version 1 of topic source may not be readable in the current shape" in list_warnings(listed)
+    assert "version 1 of topic source may not be readable with the current schema" in list_warnings(listed)
     assert "misread" not in list_warnings(listed)
 
 

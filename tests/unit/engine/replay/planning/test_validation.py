@@ -109,9 +109,7 @@ async def test_avro_values_are_read_by_what_the_sources_topic_said_when_the_repl
     world.restart()
     error = await world.job.expect_error()
     assert isinstance(error, UserError)
-    assert f"the ledger has lost schema {READ_BY.hash}, which this replay uses, and topic source has another" in str(
-        error
-    )
+    assert f"schema {READ_BY.hash}, but Sluice's stored copy of it is lost, and topic source now has" in str(error)
 
 
 async def test_fields_of_what_the_target_holds_are_read_by_what_both_topics_said(world: World) -> None:
@@ -138,7 +136,7 @@ async def test_fields_of_what_the_target_holds_are_read_by_what_both_topics_said
     world.traces.ledger.clear()
     world.job.apply(status=status, **asked)
     world.restart()
-    assert f"the ledger has lost schema {there.hash}, which this replay uses, and topic target has another" in str(
+    assert f"schema {there.hash}, but Sluice's stored copy of it is lost, and topic target now has" in str(
         await world.job.expect_error()
     )
 
