@@ -62,9 +62,9 @@ class DeletedTopicSpec(Model):
     deleted_by: str | None = Field(default=None, description="User who deleted the Topic, if that was recorded.")
     window: Duration | None = Field(
         default=None,
-        description="Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If "
-        "it isn't set, the topic was retained, so Sluice changes nothing in Kafka and only keeps track of "
-        "`floors`.",
+        description="Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If it "
+        "isn't set, Sluice doesn't change or delete the topic, and this object only records its minimum "
+        "retention (`floors`).",
     )
     floors: list[Floor] = Field(
         default_factory=list,
@@ -74,8 +74,8 @@ class DeletedTopicSpec(Model):
     )
     at_most: Duration | None = Field(
         default=None,
-        description="`atMost` of the topic's retention class. If it is set, Kafka continues to delete old records "
-        "during the deletion window.",
+        description="Maximum retention (`atMost`) of the topic's retention class. If it is set, Kafka continues to "
+        "delete old records during the deletion window.",
     )
     former: FormerTopic = Field(description="The Topic as it was when it was deleted.")
 
@@ -110,8 +110,7 @@ class DeletedTopicStatus(Status):
     )
     stopped_at: Timestamp | None = Field(
         default=None,
-        description="Time since which no record has been written to the topic. The deletion window starts at this "
-        "time.",
+        description="When writes to the topic stopped. The deletion window starts at this time.",
     )
     end_offsets: int | None = Field(
         default=None, description="Sum of the partitions' end offsets at the time in `stoppedAt`."
@@ -121,7 +120,7 @@ class DeletedTopicStatus(Status):
         default_factory=list, description="Original values of the settings that Sluice changed to keep the records."
     )
     retention_paused_at: Timestamp | None = Field(
-        default=None, description="Time since which Kafka's retention has been paused for the topic."
+        default=None, description="When Sluice paused Kafka's retention for the topic."
     )
     groups: int | None = Field(default=None, description="Number of consumer groups whose offsets are saved.")
     restored: Restoration | None = Field(

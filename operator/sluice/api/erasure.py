@@ -95,14 +95,13 @@ class ErasurePlan(Model):
     method: ErasureMethod = Field(
         description="How the records are removed. `Compaction`: Sluice writes a tombstone, and Kafka compacts the topic. `Retention`: the records have to expire."
     )
-    searched_at: Timestamp = Field(description="Time up to which the search covered all records.")
+    searched_at: Timestamp = Field(description="The search covered all records that were written before this time.")
     ends: list[int] = Field(default_factory=list, description="Offset up to which each partition was searched.")
     partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that contain the key.")
     schema_ids: list[int] | None = Field(
         default=None,
-        description="The schema ids that were found at the start of the key, and 0 if the key was found without an "
-        "id. The key is erased in all these forms. Present if the Topic sets `schema.keyFraming: "
-        "Confluent`.",
+        description="The schema ids with which the key was found, where 0 means no id. Sluice erases the key with each "
+        "of these ids. Present if the Topic sets `schema.keyFraming: Confluent`.",
     )
     key_header: str | None = Field(
         default=None,
@@ -138,7 +137,7 @@ class Copy(Model):
     """Another place that may contain the key. The erasure doesn't change it."""
 
     where: str = Field(description="Name of the topic or object that may contain the key.")
-    why: str = Field(description="How the key may have reached that place.")
+    why: str = Field(description="Why the topic or object may contain the key.")
 
 
 class ErasureInArchive(Model):
@@ -151,8 +150,7 @@ class ErasureInArchive(Model):
     )
     amendments: int | None = Field(
         default=None,
-        description="Number of the archive's amendments that a worker must have read in order to skip the key's "
-        "records.",
+        description="A worker skips the key's records only after it has read this many of the archive's amendments.",
     )
     unreadable_from: Timestamp | None = Field(
         default=None,
@@ -162,7 +160,7 @@ class ErasureInArchive(Model):
     destroyed: bool = Field(
         default=False, description="Whether the encryption keys of the records have been destroyed."
     )
-    note: str | None = Field(default=None, description="Explains the date, or why there is no date.")
+    note: str | None = Field(default=None, description="Explanation of the date, or the reason why no date is known.")
 
 
 class ErasureResult(Model):

@@ -17,8 +17,8 @@ class Floor(Model):
     """The `atLeast` of a retention class under which records were written."""
 
     class_: str = Field(alias="class", description="Name of the class.")
-    at_least: Duration = Field(description="`atLeast` of the class.")
-    keep: Duration = Field(description="`keep` of the class.")
+    at_least: Duration = Field(description="Minimum retention (`atLeast`) of the class.")
+    keep: Duration = Field(description="Retention time (`keep`) of the class.")
     earlier_consent: str | None = Field(
         default=None,
         description="`allowShorterKeep` of the class when Sluice last checked. Each confirmation lowers `keep` "

@@ -85,8 +85,8 @@ class RetentionClass(Model):
     at_most: Duration | None = Field(
         default=None,
         description="Maximum retention: every record is deleted within this time, including from the brokers' disks. "
-        "Kafka deletes whole segments, so records outlast `keep`. Sluice sets `segment.ms` low enough to "
-        "meet this limit. Can't be used with compacted topics.",
+        "Kafka deletes whole segments, so records remain for longer than `keep`. Sluice sets `segment.ms` "
+        "low enough to meet this limit. Can't be used with compacted topics.",
     )
     late_records: LateRecords | None = Field(
         default=None,
@@ -97,8 +97,8 @@ class RetentionClass(Model):
     )
     deletion_window: Duration | None = Field(
         default=None,
-        description="Time for which a topic is kept, and can be restored, after its Topic object with "
-        "`deletionPolicy: Delete` was deleted. Kafka rejects writes to the topic during this time.",
+        description="How long a topic is kept after you delete a Topic object that has `deletionPolicy: Delete`. Until "
+        "then, you can restore the topic. Kafka rejects writes to the topic during this time.",
     )
     allow_shorter_keep: Duration | None = Field(
         default=None,
@@ -171,7 +171,8 @@ class TopicRetention(Model):
     )
     until_consumed_by: UntilConsumedBy | None = Field(
         default=None,
-        description="Keeps records beyond `keep` of the class, until the listed consumer groups have committed them.",
+        description="Keeps records beyond `keep` of the class, until the listed consumer groups have committed offsets "
+        "past them.",
     )
 
 
@@ -193,9 +194,8 @@ class AppliedRetention(Model):
     )
     earlier_consents: Annotated[dict[str, str], AfterValidator(normalize_settings)] | None = Field(
         default=None,
-        description="Confirmations of a shorter retention, in the Topic and in the class, that were set when the "
-        "class was last applied. They don't apply to later changes, unless you remove them and set them "
-        "again.",
+        description="The confirmations of a shorter retention that the Topic and the class contained when Sluice last "
+        "applied the class. They don't apply to later changes, unless you remove them and set them again.",
     )
 
     @property

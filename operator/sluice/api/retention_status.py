@@ -30,7 +30,7 @@ class Shortening(Model):
 class Finding(Model):
     """Records for which a retention guarantee wasn't met. The condition reports them for a day."""
 
-    at: Timestamp = Field(description="When Sluice last found such records.")
+    at: Timestamp = Field(description="When Sluice last found affected records.")
     records: int = Field(
         description="Maximum number of affected records. The count is reset after a day in which Sluice found no such "
         "records."

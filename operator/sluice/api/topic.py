@@ -104,9 +104,9 @@ class TopicSpec(Model):
             "!has(self.config) || !('min.insync.replicas' in self.config) || "
             f"(type({_MIN_ISR}) == string && !{_MIN_ISR}.matches('^[0-9]{{1,5}}([.]0)?$')) || "
             f"int(double({_MIN_ISR})) <= (has(self.replicas) ? self.replicas : {DEFAULT_REPLICAS})",
-            f"config min.insync.replicas is above replicas (default: {DEFAULT_REPLICAS}), so that many replicas can "
-            "never be in sync. Kafka 4 uses the smaller number, and older versions reject writes with acks=all. Lower "
-            "min.insync.replicas, or raise replicas",
+            f"config min.insync.replicas is above replicas (default: {DEFAULT_REPLICAS}), so the topic can never have "
+            "enough in-sync replicas. Kafka 4 uses the smaller number, and older versions reject writes with "
+            "acks=all. Lower min.insync.replicas, or raise replicas",
             field_path=".config",
         ),
         cel(
@@ -144,7 +144,7 @@ class TopicSpec(Model):
     )
     allow_partition_increase: bool = Field(
         default=False,
-        description="Allows every increase of `partitions`, including an accidental increase. Prefer "
+        description="Allows any increase of `partitions` without further confirmation, even an accidental one. Prefer "
         "`allowPartitions`.",
     )
     replicas: int | None = Field(
@@ -176,12 +176,12 @@ class TopicSpec(Model):
     allow_shorter_retention: TopicSettings = Field(
         default_factory=dict,
         max_length=len(RETENTION_KEYS | TRIMMING_KEYS),
-        description="Confirms values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete "
+        description="Confirms a change of `retention.ms`, `retention.bytes` or `cleanup.policy` that makes Kafka delete "
         "records immediately and permanently. Repeat the key and its new value here. Required only if the "
         "topic was ever written to. The confirmation applies to exactly these values. With "
         "`retention.untilConsumedBy`, the keys `keep`, `groups` and `whileDiskBelow` may also need "
-        "confirmation, and the Topic's condition shows what to set. If the topic uses a retention class, "
-        "a confirmation applies to one change only. To use it again, remove it and set it again.",
+        "confirmation, and the Topic's condition shows what to set. If the topic uses a retention class, a "
+        "confirmation applies to one change only. To use it again, remove it and set it again.",
         json_schema_extra={
             "x-kubernetes-validations": [
                 cel(
@@ -199,17 +199,17 @@ class TopicSpec(Model):
     )
     deletion_window: Duration | None = Field(
         default=None,
-        description="With `deletionPolicy: Delete`, the time for which the topic is kept, and can be restored, after "
-        "this object was deleted, such as `7d`. If the retention class also sets a deletion window, the "
-        "longer window applies.",
+        description="With `deletionPolicy: Delete`, how long the topic is kept after you delete this object, such as "
+        "`7d`. Until then, you can restore the topic. If the retention class also sets a deletion window, "
+        "the longer window applies.",
     )
     allow_removal_of: str | None = Field(
         default=None,
         min_length=1,
         max_length=30,
-        description="Confirms that Sluice may remove data of a topic that it didn't create for this object (see "
-        "`status.origin`). Set it to the topic's id (`status.topicId`). Sluice may then lower the number "
-        "of replicas, and deletes the topic with the object if `deletionPolicy` is `Delete`.",
+        description="Allows Sluice to remove the topic's data even though Sluice didn't create the topic for this object "
+        "(see `status.origin`). Set it to the topic's id (`status.topicId`). Sluice may then lower the "
+        "number of replicas, and deletes the topic with the object if `deletionPolicy` is `Delete`.",
     )
     schema_: TopicSchema | None = Field(
         alias="schema",
@@ -300,7 +300,7 @@ class TopicStatus(Status):
         description="Result of Sluice's last recorded check of the topic's records. Sluice compares later checks with it, to find records that are deleted too early. Present only with `spec.retention.untilConsumedBy`, or if the class has `lateRecords: Accept`.",
     )
     deletion_window: str | None = Field(
-        default=None, description="Time for which the topic is kept, and can be restored, if this object is deleted."
+        default=None, description="How long the topic can still be restored if this object is deleted."
     )
     deletion: DeletionRequest | None = Field(
         default=None, description="The last request to delete this object, for the audit log."

@@ -41,7 +41,7 @@ class SeenWriter(Model):
     kind: WriterKind = Field(description="`Plain` (without idempotence), `Idempotent` or `Transactional`.")
     records: int = Field(description="Number of records from this producer.")
     example: OffsetInPartition = Field(
-        description="One of the producer's records. If any record is in the wrong partition, this is such a record."
+        description="An example record from this producer. A record in the wrong partition is chosen if there is one."
     )
     misplaced: int = Field(
         description="Number of the producer's records that aren't in the partition that `spec.partitioner` currently "
@@ -66,8 +66,8 @@ class SeenVersion(Model):
 class SplitKey(Model):
     """A key with records in two partitions."""
 
-    first: OffsetInPartition = Field(description="One record of the key.")
-    second: OffsetInPartition = Field(description="A record of the same key in another partition.")
+    first: OffsetInPartition = Field(description="An example record with the key.")
+    second: OffsetInPartition = Field(description="A record with the same key in another partition.")
 
 
 class VerificationResult(Model):
@@ -91,14 +91,19 @@ class VerificationResult(Model):
         default_factory=list,
         description=f"Up to {MAX_WRITERS} producers. Producers that don't comply are listed first.",
     )
-    other_writers: int = Field(default=0, description="Minimum number of producers that aren't listed.")
+    other_writers: int = Field(
+        default=0, description="At least this many other producers were found but aren't listed."
+    )
     keys: int = Field(default=0, description="Number of different keys that were compared.")
     one_key_in: int = Field(
         default=1,
-        description=f"1 if all keys were compared. Beyond {MAX_KEYS:,} keys, Sluice compares only one key in 2, 4, 8 and so on.",
+        description=f"Sampling interval: 1 means that all keys were compared. Above {MAX_KEYS:,} keys, Sluice compares "
+        "only every 2nd, 4th or 8th key, and so on.",
     )
     split_keys: int = Field(default=0, description="Number of the compared keys that are in several partitions.")
-    split_examples: list[SplitKey] = Field(default_factory=list, description="Some of these keys.")
+    split_examples: list[SplitKey] = Field(
+        default_factory=list, description="Examples of keys that are in several partitions."
+    )
 
 
 class TopicVerification(Model):

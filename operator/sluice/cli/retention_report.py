@@ -67,7 +67,7 @@ async def _changes(kube: Kube, name: str, namespace: str) -> list[ChangeRow]:
     classes = cluster.spec.retention.classes if cluster.spec.retention else []
     topics = await list_visible(kube, ["Topic"], namespace, missing)
     for key, why in find_below_floor(cluster.key, topics).items():
-        typer.echo(f"a confirmation can't unblock {key}: {why}", err=True)
+        typer.echo(f"{key} is blocked even if you confirm the change: {why}", err=True)
     return change_rows(cluster.key, classes, topics)
 
 

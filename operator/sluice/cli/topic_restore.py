@@ -103,7 +103,10 @@ async def _wait_for_restore(kube: Kube, window: DeletedTopic, end: float) -> int
         if body is None:
             fail(f"topic {window.spec.topic_name} wasn't restored, because its deletion window has just ended")
         if topic is None:
-            fail(f"Topic {former.namespace}/{former.name} was deleted again. If Git manages it, put it back there")
+            fail(
+                f"Topic {former.namespace}/{former.name} was deleted again. If you deploy it from Git, add its "
+                "manifest to the repository again"
+            )
         restored, condition = parse(body, to_act=False).status.restored, ready_condition(topic)
         if restored is not None and restored.complete and condition.get("reason") not in _STALE_REASONS:
             typer.echo(ready_condition(body).get("message", ""))

@@ -39,7 +39,7 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
     if _is_idle(topic):
         await annotate_resource(kube, topic, {VERIFY_ANNOTATION: new_request_token()})
     else:
-        print_note(f"{name}: following the verification that was requested earlier")
+        print_note(f"{name}: a verification was requested earlier, so this command waits for its result")
     if fault := _find_fault(topic):
         print_note(f"{name}: the verification may have to wait. {fault}")
 
@@ -68,7 +68,7 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
     verdict = {
         0: "passed all checks",
         1: "has problems",
-        INCOMPLETE: "shows no problem, but could not be fully verified",
+        INCOMPLETE: "could not be fully verified, but no problem was found",
     }[code]
     print(f"{name} {verdict if result.problems or not is_unreadable else 'could not be read'}")
     return code

@@ -95,7 +95,7 @@ async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: by
     for cluster, answer in zip(clusters, await call_each(clusters, read, _AT_ONCE), strict=True):
         if isinstance(answer, Exception):
             logger.warning("%s: the replays of %s aren't known: %r", erasure.key, cluster, answer)
-            why = "Sluice couldn't read its audit log or ledger, so earlier replays to it aren't listed"
+            why = "Sluice couldn't read its audit log or ledger, so earlier replays into this cluster aren't listed"
             unknown.append(Copy(where=str(cluster), why=why))
         else:
             replays += answer

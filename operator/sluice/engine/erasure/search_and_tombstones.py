@@ -201,7 +201,7 @@ class ErasureReader:
                 if reading.position == before:
                     raise WaitingError(
                         Reason.PROGRESSING,
-                        f"broker {broker} returns no records of {place} from offset {before} on, because a "
+                        f"broker {broker} returns no records of {place} at or after offset {before}, because a "
                         "transaction is open there or the replica is behind. Sluice will try again",
                         _STALLED_SECONDS,
                     )

@@ -23,7 +23,9 @@ async def audit_hold_start(context: Context, cluster: Cluster, admin: KafkaAdmin
     until = f" until {hold.spec.until}" if hold.spec.until else ""
     message = f"{by or NOT_RECORDED} holds {name_items('topic', sorted(hold.spec.topics))}{until}: {hold.spec.reason}"
     entry = _audit_entry(hold, AuditFact.HELD, by, message)
-    await context.audit.write(hold, cluster, admin, [entry], "the topics are held, but the hold isn't recorded yet")
+    await context.audit.write(
+        hold, cluster, admin, [entry], "the topics are held, but the hold isn't recorded in the audit log yet"
+    )
 
 
 async def audit_hold_end(

@@ -293,8 +293,8 @@ class HoldSync:
     def _warn_of_repair(self, name: str) -> None:
         """Publish a warning Event for each active hold of a topic whose ``cleanup.policy`` somebody has changed."""
         message = (
-            f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice is making the policy "
-            "empty again, but Kafka may have deleted records in the meantime"
+            f"{CLEANUP_POLICY} of topic {name} was changed although the topic is held. Sluice is resetting the policy "
+            "to an empty value, which stops all deletion, but Kafka may have deleted records in the meantime"
         )
         for hold in self._list_holds():
             is_in_place = hold.status.held_since is not None and find_hold_end(hold, self.context.clock()) is None

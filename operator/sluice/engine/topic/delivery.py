@@ -203,7 +203,7 @@ class LogSampler(_DeliveryStep):
                 self._free_at += len(part.batches) / _BYTES_A_SECOND
                 data = memoryview(part.batches)
                 if await asyncio.to_thread(tally.add, data, part.aborted, place.partition, start, ends[place]) == start:
-                    raise KafkaUnreachableError(f"the leader returns no records of {place} from offset {start} on")
+                    raise KafkaUnreachableError(f"the leader returns no records of {place} at or after offset {start}")
         writers = list(tally.counts.writers.values())
         verdicts = {ConditionType.WRITERS_FIT: assess_writers(writers, spec.delivery)} if spec.delivery else {}
         if spec.partitioner in HASHES:

@@ -158,7 +158,9 @@ async def _place_replicas(
         context.events.publish(cluster, "Warning", Reason.REASSIGNING, message)
     if cluster.spec.external is None and (unverified := (await read_broker_settings(admin, racks)).unverified):
         brokers = name_items("broker", [str(broker) for broker in sorted(unverified)], "use")
-        message = f"replicas are added as soon as {brokers} the settings of the cluster's spec.config"
+        message = (
+            f"Sluice is waiting until {brokers} the settings in the cluster's spec.config, and then adds the replicas"
+        )
         return {}, dict.fromkeys(growing, KafkaUnreachableError(message))
     placement = await asyncio.to_thread(place_where_room, before, growing, known, racks)
     return placement.placements, {

@@ -170,8 +170,8 @@ class RetentionWatcher:
         errors = await admin.trim(before, _descriptions_of(checks)) if before else {}
         for place, error in errors.items():
             notes[place.topic] = (
-                "Sluice can't delete records, so Kafka keeps them for the class's `keep` plus untilConsumedBy.atMost:"
-                f" {error.message}"
+                "Sluice can't delete records, so they remain until Kafka's retention expires (the class's `keep` "
+                f"plus untilConsumedBy.atMost): {error.message}"
             )
         entries = []
         for name, backlog in backlogs.items():

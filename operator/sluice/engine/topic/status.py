@@ -163,7 +163,8 @@ def _publish_changes(context: Context, topic: Topic, plan: TopicChanges, problem
     before = topic.status
     if plan.cuts:
         message = (
-            f"the retention was shortened with your confirmation, so Kafka removes records: {', '.join(plan.cuts)}"
+            "the retention was shortened with your confirmation, so Kafka will remove the records that exceed the "
+            f"new limits: {', '.join(plan.cuts)}"
         )
         context.events.publish(topic, "Warning", "RetentionShortened", ". ".join(filter(None, (message, plan.effect))))
     reported = {condition.reason for condition in before.conditions}

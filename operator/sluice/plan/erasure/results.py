@@ -115,7 +115,7 @@ def with_expiry(
         f"{keeper} keeps the topic's records" if keeper and not expiry.gone_by else "the topic's retention has changed"
     )
     rewrite = None if target.floors else result.rewrite
-    message = f"{_describe_expiry(name, plan, target, expiry.gone_by, rewrite)}. This corrects {former}, because {why}"
+    message = f"{_describe_expiry(name, plan, target, expiry.gone_by, rewrite)}. This replaces {former}, because {why}"
     return result.model_copy(update={"at": now, "message": message, "rewrite": rewrite, **expiry._asdict()})
 
 

@@ -44,7 +44,7 @@ def describe_active_hold(hold: RetentionHold, facts: HoldFacts, seconds: float, 
         sentences.append(
             f"Sluice only watches {name_items('topic', watched)} and can't enforce the hold, because {why}. Users who "
             f"are allowed to delete topics or records in Kafka can still do so. Every {seconds:.0f} seconds, Sluice "
-            "empties cleanup.policy again if it was changed, and reports deleted records"
+            "resets cleanup.policy to an empty value if it was changed, and reports any records that were deleted"
         )
     if hold.deleting:
         sentences.append("This object is being deleted, but remains until the hold is released")

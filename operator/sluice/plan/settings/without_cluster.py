@@ -57,7 +57,7 @@ def describe_manual_undo(resource: AnyResource) -> str | None:
         )
     else:
         return None
-    return f"To undo them in topic {name} with Kafka's own tools: {', '.join(steps)}" if steps else None
+    return f"To undo the changes to topic {name}, use Kafka's own tools: {', '.join(steps)}" if steps else None
 
 
 def _describe_wait(resource: AnyResource, consequence: str) -> str:

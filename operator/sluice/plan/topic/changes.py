@@ -323,8 +323,9 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
         return Problem(
             Reason.PARTITION_INCREASE_REFUSED,
             f"topic {name} keeps its {format_count(number, 'partition')} for now. Some partitions have no reachable "
-            "leader, so Sluice can't check whether the topic contains records whose order would break. Sluice retries "
-            f"automatically. To add partitions anyway, set spec.allowPartitions: {spec.partitions}",
+            "leader, so Sluice can't check whether the topic contains records. If it does, adding partitions could "
+            "break their order. Sluice retries automatically. To add partitions anyway, set spec.allowPartitions: "
+            f"{spec.partitions}",
             waiting=True,
         ), None
     readers = f" ({name_items('ConsumerGroup', observed.readers, 'read')} this topic)" if observed.readers else ""

@@ -74,7 +74,7 @@ def find_doubtful_limits(config: Mapping[str, str]) -> Iterator[str]:
             remedy = f"add a unit, as in {text}{meant}" if int(text) else "set -1 for no limit"
             yield (
                 f"{name} is only {format_count(int(text), unit)}, so Kafka deletes records almost immediately. If you "
-                f"meant more, {remedy}"
+                f"meant a higher limit, {remedy}"
             )
     if re.fullmatch(r"[0-9]{5,9}", text := config.get(RETENTION_MS, "")):
         days, rest = divmod(int(text), MILLISECONDS["d"] // 1000)

@@ -32,10 +32,10 @@ def explain_unsafe_replication(
         remedy = f"set spec.replicas to 3, and {IN_SYNC} in spec.config to 2"
         remedy = f"add brokers, because the cluster has only one. Then {remedy}" if brokers == 1 else remedy
     elif config.get(IN_SYNC) == "1":
-        cause, remedy = f"the topic's {IN_SYNC} is 1", "set that key in spec.config to 2"
+        cause, remedy = f"the topic's {IN_SYNC} is 1", "set it to 2 in spec.config"
         remedy += ". With 2 replicas, writes then fail while a broker is down" if replicas == 2 else ""
     elif config.get(UNCLEAN) == "true":
-        cause, remedy = f"the topic's {UNCLEAN} is true", 'set that key in spec.config to "false"'
+        cause, remedy = f"the topic's {UNCLEAN} is true", 'set it to "false" in spec.config'
     else:
         return None
     return f"spec.delivery is {delivery}, but {cause}, so acknowledged records can be lost if a broker fails: {remedy}"
@@ -68,7 +68,7 @@ def assess_writers(writers: Collection[WriterTally], delivery: Delivery) -> Deli
     if not unfit:
         how = "in transactions" if delivery is Delivery.EXACTLY_ONCE else "with idempotence, which implies acks=all"
         return DeliveryVerdict(
-            True, Reason.KEPT, f"all records that were checked ({seen}) were written {how}. {unseen}"
+            True, Reason.KEPT, f"Sluice checked {seen}, and every record was written {how}. {unseen}"
         )
     some = f"{sum(writer.records for writer in unfit):,} of {seen} came from {join_some(list(map(str, unfit)), 3)}"
     if delivery is Delivery.EXACTLY_ONCE:

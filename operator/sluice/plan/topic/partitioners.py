@@ -170,7 +170,7 @@ def assess_keys(
         return DeliveryVerdict(
             True,
             Reason.KEPT,
-            f"all records with a key that were checked ({seen}) are in the partition that {declared} selects",
+            f"Sluice checked {seen} with a key, and every record is in the partition that {declared} selects",
         )
     where = f"{misplaced:,} of {seen} with a key {is_or_are(misplaced)} not in the partition that {declared} selects"
     found = [(writer, fit) for writer in sorted(writers, key=lambda writer: -writer.misplaced) for fit in writer.fits]
@@ -188,8 +188,9 @@ def assess_keys(
         if not _may_predate_growth(writer, declared, range(initial, partitions))
     ]:
         why = (
-            "The topic never had so few partitions, so either a replay kept the partition numbers of another topic, "
-            "or a producer uses only some partitions. Copy with target.partitioning: ByKey, or correct the producer"
+            "The topic has always had more partitions than that. Either a replay kept the partition numbers of "
+            "another topic, or a producer uses only some partitions. Copy with target.partitioning: ByKey, or "
+            "correct the producer"
         )
         return DeliveryVerdict(False, Reason.WRONG_PARTITIONER, f"{where}: {join_some(narrow, 3)}. {why}")
     if unknown := [str(writer) for writer, fit in found if fit is None]:

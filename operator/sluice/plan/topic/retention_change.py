@@ -140,8 +140,9 @@ class RetentionChange:
         had, wanted = self.had, self.wanted
         if had is None and wanted and [cut.key for cut in refused] == [KEEP] and wanted.until_consumed_by:
             yield (
-                "If the Topic was restored from a backup and nothing has changed, add that confirmation. Without the "
-                "Topic's status, Sluice doesn't know that it was already deleting consumed records"
+                "If the Topic was restored from a backup and nothing has changed, add that confirmation. Sluice asks "
+                "for it because the Topic's status, which showed that consumed records were already being deleted, "
+                "is missing"
             )
         for cut in refused:
             if cut.new is not None and self._is_earlier(cut.key) and consents_to(self._consents[cut.key], cut.new):

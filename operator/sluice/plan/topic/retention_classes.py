@@ -67,18 +67,18 @@ def class_settings(
         by_key[RETENTION_MS] = ClassSetting(
             str(keep + milliseconds(cap)), f"it is set to the class's `keep` plus untilConsumedBy.atMost: {cap}"
         )
-        by_key[RETENTION_BYTES] = ClassSetting("-1", "a limit by size could delete unconsumed records")
+        by_key[RETENTION_BYTES] = ClassSetting("-1", "a size limit could delete unconsumed records")
     if class_.at_least is not None:
-        why = f"a limit by size could delete records before atLeast: {class_.at_least}"
+        why = f"a size limit could delete records before atLeast: {class_.at_least} has passed"
         by_key[RETENTION_BYTES] = ClassSetting("-1", why)
         if class_.late_records is not LateRecords.ACCEPT:
-            why = f"Kafka would delete older records before atLeast: {class_.at_least}"
+            why = f"Kafka would delete records with older timestamps before atLeast: {class_.at_least} has passed"
             by_key[BEFORE_MAX_MS] = ClassSetting(str(keep - milliseconds(class_.at_least)), why)
     if "compact" in (policies := policies_in(policy)) and ("delete" not in policies or class_.at_least is not None):
-        why = f"compaction could remove records before the class's `keep`, {class_.keep}"
+        why = f"compaction could remove records before the class's `keep` ({class_.keep}) has passed"
         by_key[MIN_LAG] = ClassSetting(str(keep), why)
     if class_.at_most is not None:
-        why = f"records have to be gone after atMost: {class_.at_most}"
+        why = f"records must be deleted within atMost: {class_.at_most}"
         spare = _spare_ms(class_, delays, cap)
         ahead = min(_HOUR, spare // 4)
         by_key |= {

@@ -109,10 +109,13 @@ def sum_up_pass(
             "it into a new topic with target.partitioning: ByKey"
         )
     elif counts.one_key_in > 1 and any(writer.misplaced for writer in writers):  # else one hash places all keys
-        doubts.append(f"the topic has over {MAX_KEYS:,} keys, so only {share} was searched for in other partitions")
+        doubts.append(
+            f"the topic has over {MAX_KEYS:,} keys, so Sluice checked only a sample ({share}) for keys that are "
+            "in more than one partition"
+        )
     if counts.has_more_versions:
         unread = [
-            f"the values refer to more than {MAX_SCHEMA_IDS} schema ids, and further ids weren't counted: check "
+            f"the values refer to more than {MAX_SCHEMA_IDS} schema ids, so Sluice stopped counting them: check "
             "spec.schema.framing",
             *unread,
         ]

@@ -67,7 +67,7 @@ def _check_room(
     first = min(((disk["fullAt"], disk["broker"]) for disk in disks if disk.get("fullAt")), default=None)
     if first is not None and datetime.fromisoformat(first[0]) < add_duration(now, window):
         yield (
-            f"{what} is {window}, but at its recent rate of growth, the disk of broker {first[1]} will be full at "
-            f"{first[0]}, and a deleted topic uses its disk space for the whole deletion window. Raise storage.size "
-            "of the broker's pool, or set a shorter window"
+            f"{what} is {window}, and a deleted topic uses disk space for that whole time. At its recent rate of "
+            f"growth, the disk of broker {first[1]} will be full at {first[0]}. Raise storage.size of the broker's "
+            "pool, or set a shorter window"
         )

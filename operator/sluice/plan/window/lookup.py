@@ -155,10 +155,10 @@ def explain_other_cluster(window: DeletedTopic, topic: Topic) -> str | None:
         return None
     until = f" until {format_time(window.status.until)}" if window.status.until else ""
     return (
-        f"topic {window.spec.topic_name} is in its deletion window{until}, which belongs to {theirs}. Only a Topic of "
-        "that cluster can restore it. To get the records back, delete this Topic, apply that cluster again if it was "
-        f"deleted, and run {restore_command(window)}. If you want an empty topic instead, wait for the end of the "
-        "window"
+        f"topic {window.spec.topic_name} is in its deletion window{until}. The window belongs to {theirs}. Only a "
+        "Topic of that cluster can restore it. To get the records back, delete this Topic, apply that cluster again "
+        f"if it was deleted, and run {restore_command(window)}. If you want an empty topic instead, wait for the end "
+        "of the window"
     )
 
 

@@ -315,7 +315,7 @@ async def test_an_open_transaction_is_waited_for_since_it_may_have_the_key(world
     key = put_erasure(world)
     error = await world.try_reconcile(key)
     assert isinstance(error, WaitingError)
-    assert "customers-1 from offset 1 on, because a transaction is open" in error.message
+    assert "customers-1 at or after offset 1, because a transaction is open" in error.message
     world.kafka.commit(transaction)
     await run_to_end(world, key)
     assert (read_phase(world, key), count_values(world)) == ("ValuesErased", 0)

@@ -226,8 +226,8 @@ async def test_a_refused_deletion_is_in_the_condition(world: World) -> None:
     world.deny("Delete", "Topic", "orders")
     await reconcile_later(world)
     assert (
-        "Sluice can't delete records, so Kafka keeps them for the class's `keep` plus untilConsumedBy.atMost"
-        in world.message(KEY, TYPE)
+        "Sluice can't delete records, so they remain until Kafka's retention expires "
+        "(the class's `keep` plus untilConsumedBy.atMost)" in world.message(KEY, TYPE)
     )
 
 

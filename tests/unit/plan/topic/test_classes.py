@@ -112,9 +112,9 @@ def test_a_ceiling_that_brokers_can_not_hold_comes_with_one_that_they_can() -> N
         (topic(config={"retention.ms": "1"}), "retention.ms, because it is set to the class's `keep`, 7d"),
         (
             topic("payments", config={"retention.bytes": "1"}),
-            "a limit by size could delete records before atLeast: 365d",
+            "a size limit could delete records before atLeast: 365d",
         ),
-        (topic("personal", config={"segment.ms": "1"}), "records have to be gone after atMost: 30d"),
+        (topic("personal", config={"segment.ms": "1"}), "records must be deleted within atMost: 30d"),
         (topic("personal", config={"remote.storage.enable": "true"}), "can't be guaranteed with tiered storage"),
     ],
 )
@@ -163,7 +163,7 @@ def test_every_cap_that_is_let_in_holds_the_ceiling_and_the_floor(cap: int) -> N
 @pytest.mark.parametrize(
     ("change", "having", "sentence"),
     [
-        ({"atLeast": "5d"}, topic(config={"retention.bytes": "1"}), "a limit by size could delete records before"),
+        ({"atLeast": "5d"}, topic(config={"retention.bytes": "1"}), "a size limit could delete records before"),
         ({"keep": "20d", "atMost": "30d"}, consumed("standard", "14d"), "already keeps them for 20d"),
         ({"atMost": "10d"}, consumed("standard", "14d"), "deleted within 10d (`atMost`)"),
     ],

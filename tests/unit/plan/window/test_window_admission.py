@@ -34,8 +34,8 @@ def test_a_class_with_a_window_that_ends_after_a_disk_is_full_gets_a_warning() -
     assert list_refusals(cluster("30d"), cluster("1d"), ClusterView()) == []
     (said,) = warn_of_long_windows(cluster("30d"), cluster("1d"), None, NOW)
     assert (
-        "class standard is 30d, but at its recent rate of growth, the disk of broker 2 will be full at 2026-12-03"
-        in said
+        "class standard is 30d, and a deleted topic uses disk space for that whole time. "
+        "At its recent rate of growth, the disk of broker 2 will be full at 2026-12-03" in said
     )
 
 
