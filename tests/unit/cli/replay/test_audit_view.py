@@ -147,7 +147,7 @@ def test_a_users_configuration_says_where_and_as_whom_to_connect() -> None:
 
 @pytest.mark.parametrize("text", ["", "[]", "{}", "no json", '{"bootstrap.servers": 1}'])
 def test_another_file_is_told_in_a_sentence(text: str) -> None:
-    with pytest.raises(ValueError, match=r"isn't JSON with bootstrap\.servers"):
+    with pytest.raises(ValueError, match=r"must be a JSON object with bootstrap\.servers"):
         parse_connection(text)
 
 
