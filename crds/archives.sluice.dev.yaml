@@ -217,7 +217,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - rule: self.matches('^[a-zA-Z0-9_-]+(/[a-zA-Z0-9_-]+)*$')
-                          message: mount has to be a path without a slash at its ends, such as transit
+                          message: mount has to be a path without a leading or trailing slash, such as transit
                       namespace:
                         maxLength: 200
                         pattern: ^[a-zA-Z0-9_/-]+$
@@ -369,11 +369,11 @@ spec:
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
-                      nodes.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a
+                      different Kubernetes node.
                   topologySpreadConstraints:
-                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
-                      different zones.
+                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to
+                      spread the pods over zones.
                     items:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
@@ -382,7 +382,8 @@ spec:
                           type: integer
                           format: int64
                         topologyKey:
-                          description: Label of Kubernetes nodes. Each of its values is a domain over which pods are spread.
+                          description: Key of a node label. Nodes with the same value form a domain, and pods are spread over
+                            the domains.
                           type: string
                         whenUnsatisfiable:
                           description: '`DoNotSchedule` or `ScheduleAnyway`.'
@@ -416,8 +417,8 @@ spec:
                               type: array
                           type: object
                         matchLabelKeys:
-                          description: Keys of labels. Only pods that have the same values in these labels as this pod are
-                            counted.
+                          description: Keys of pod labels. A pod is counted only if its values for these labels match this
+                            pod's.
                           items:
                             type: string
                           type: array
@@ -630,7 +631,7 @@ spec:
                 ? self.keep.indexOf(''d'') : (self.keep.contains(''w'') ? self.keep.indexOf(''w'') : self.keep.indexOf(''y'')))
                 + 1) + ''0s'').getMilliseconds() >= 86400000'
             - fieldPath: .lateAfter
-              message: 'lateAfter is so short that a healthy Archive would be late: set at least 1m'
+              message: 'lateAfter is so short that even a healthy Archive would be reported as late: set at least 1m'
               rule: '!has(self.lateAfter) || !self.lateAfter.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                 || (self.lateAfter.contains(''y'') ? int(self.lateAfter.substring(0, self.lateAfter.indexOf(''y''))) * 31536000000
                 : 0) + (self.lateAfter.contains(''w'') ? int(self.lateAfter.substring(self.lateAfter.indexOf(''y'') + 1, self.lateAfter.indexOf(''w'')))
@@ -726,8 +727,8 @@ spec:
                   wholeSince:
                     format: date-time
                     type: string
-                    description: Restore points from this time onward aren't missing records because of expiry or known damage.
-                      Unset if even the newest restore point is missing records.
+                    description: From this time onward, no restore point has lost records to expiry or known damage. Unset
+                      if even the newest restore point is missing records.
                   exactSince:
                     format: date-time
                     type: string
@@ -737,10 +738,10 @@ spec:
                 - oldest
                 type: object
               heldBack:
-                description: Partitions of the newest restore point that end before an open transaction.
+                description: Partitions that the newest restore point includes only up to an open transaction.
                 properties:
                   count:
-                    description: Number of these partitions.
+                    description: Number of affected partitions.
                     type: integer
                     format: int64
                   partitions:
@@ -782,10 +783,10 @@ spec:
                 description: Fingerprint or version of the root key that all keyrings are encrypted with.
               rotated:
                 type: string
-                description: Last value of the annotation `sluice.dev/rotate` that Sluice has carried out.
+                description: Value of the `sluice.dev/rotate` annotation for the last completed rotation.
               transitKey:
-                description: The last version that Sluice has added to the root key in Vault or OpenBao. Backups of Vault
-                  need it.
+                description: The last version that Sluice has added to the root key in Vault or OpenBao. Vault backups must
+                  include it.
                 properties:
                   version:
                     description: Its number.
@@ -804,7 +805,7 @@ spec:
                 type: object
               checkedGeneration:
                 type: integer
-                description: Generation of the spec with which the bucket has passed its test.
+                description: The `metadata.generation` at which the bucket passed Sluice's checks.
                 format: int64
               writerSince:
                 format: date-time
@@ -819,7 +820,7 @@ spec:
                     type: string
                   request:
                     type: string
-                    description: Value of `sluice.dev/verify` at that time.
+                    description: Value of the `sluice.dev/verify` annotation when the verification started.
                   completionTime:
                     format: date-time
                     type: string
@@ -846,13 +847,13 @@ spec:
                     type: string
                   delay:
                     type: string
-                    description: Why records older than `keep` didn't expire at that time.
+                    description: Why records older than `keep` didn't expire in the last check.
                 required:
                 - keep
                 - checkedAt
                 type: object
               cleanedDays:
-                description: Expired days whose remaining packs are needed or locked.
+                description: Expired days that still have data in the bucket, because it is needed or locked.
                 items:
                   description: Expired days for which Sluice has deleted all packs that can be deleted.
                   properties:
@@ -877,20 +878,20 @@ spec:
                   type: object
                 type: array
               locks:
-                description: How far Sluice has extended the locks.
+                description: Progress of extending the object locks.
                 properties:
                   bucket:
                     description: Location of the locked objects. A copy of the archive in another location has its own locks.
                     type: string
                   amendments:
-                    description: The locks of the amendments, which every record needs.
+                    description: Locks on the amendment objects, which are needed to read any record.
                     properties:
                       last:
-                        description: The last number that is locked.
+                        description: Number of the last locked object.
                         type: integer
                         format: int64
                       until:
-                        description: None of these locks ends earlier.
+                        description: All of these objects are locked until at least this time.
                         format: date-time
                         type: string
                       round:
@@ -901,7 +902,7 @@ spec:
                             type: integer
                             format: int64
                           until:
-                            description: The new end of the locks.
+                            description: When the extended locks expire.
                             format: date-time
                             type: string
                         required: &id003
@@ -913,14 +914,14 @@ spec:
                     - until
                     type: object
                   commits:
-                    description: The locks of commits that are kept beyond `keep`, and of their packs.
+                    description: Locks on archive commits that are kept beyond `keep`, and on their data.
                     properties:
                       last:
-                        description: The last number that is locked.
+                        description: Number of the last locked object.
                         type: integer
                         format: int64
                       until:
-                        description: None of these locks ends earlier.
+                        description: All of these objects are locked until at least this time.
                         format: date-time
                         type: string
                       round:
@@ -931,7 +932,7 @@ spec:
                             type: integer
                             format: int64
                           until:
-                            description: The new end of the locks.
+                            description: When the extended locks expire.
                             format: date-time
                             type: string
                         required: *id003
@@ -961,7 +962,7 @@ spec:
                   type: string
                 type: array
               erasures:
-                description: The removal of erased records.
+                description: Progress of removing erased records from the bucket.
                 properties:
                   done:
                     default: 0
@@ -988,7 +989,7 @@ spec:
                     description: Why the last Job failed.
                 type: object
               keyReplacement:
-                description: The last replacement of keys.
+                description: The last replacement of encryption keys.
                 properties:
                   request:
                     description: Value of the annotation `sluice.dev/replace-keys`.
@@ -1003,11 +1004,11 @@ spec:
                     type: array
                   firstDay:
                     default: ''
-                    description: First day whose keys are replaced.
+                    description: First day for which keys are replaced.
                     type: string
                   lastDay:
                     default: ''
-                    description: Last day whose keys are replaced.
+                    description: Last day for which keys are replaced.
                     type: string
                   after:
                     format: date-time
@@ -1031,7 +1032,8 @@ spec:
                 type: object
               rewriting:
                 type: string
-                description: '`erase` or `rekey`, while a Job is rewriting records. No packs are deleted during that time.'
+                description: Set to `erase` or `rekey` while a Job is rewriting records. No record data is deleted during
+                  that time.
             type: object
             default:
               observedGeneration: -1

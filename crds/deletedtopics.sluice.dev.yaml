@@ -80,7 +80,8 @@ spec:
                 maxLength: 32
                 type: string
                 description: Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If
-                  it isn't set, the topic was retained, so Sluice changes nothing in Kafka and only keeps track of `floors`.
+                  it isn't set, Sluice doesn't change or delete the topic, and this object only records its minimum retention
+                  (`floors`).
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                   message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
@@ -96,7 +97,7 @@ spec:
                       description: Name of the class.
                       type: string
                     atLeast:
-                      description: '`atLeast` of the class.'
+                      description: Minimum retention (`atLeast`) of the class.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -105,7 +106,7 @@ spec:
                           y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in
                           days: 183d for six months'
                     keep:
-                      description: '`keep` of the class.'
+                      description: Retention time (`keep`) of the class.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -131,8 +132,8 @@ spec:
               atMost:
                 maxLength: 32
                 type: string
-                description: '`atMost` of the topic''s retention class. If it is set, Kafka continues to delete old records
-                  during the deletion window.'
+                description: Maximum retention (`atMost`) of the topic's retention class. If it is set, Kafka continues to
+                  delete old records during the deletion window.
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                   message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
@@ -233,9 +234,9 @@ spec:
                         additionalProperties:
                           type: string
                         type: object
-                        description: Confirmations of a shorter retention, in the Topic and in the class, that were set when
-                          the class was last applied. They don't apply to later changes, unless you remove them and set them
-                          again.
+                        description: The confirmations of a shorter retention that the Topic and the class contained when
+                          Sluice last applied the class. They don't apply to later changes, unless you remove them and set
+                          them again.
                     required:
                     - class
                     - keep
@@ -319,8 +320,7 @@ spec:
               stoppedAt:
                 format: date-time
                 type: string
-                description: Time since which no record has been written to the topic. The deletion window starts at this
-                  time.
+                description: When writes to the topic stopped. The deletion window starts at this time.
               endOffsets:
                 type: integer
                 description: Sum of the partitions' end offsets at the time in `stoppedAt`.
@@ -352,7 +352,7 @@ spec:
               retentionPausedAt:
                 format: date-time
                 type: string
-                description: Time since which Kafka's retention has been paused for the topic.
+                description: When Sluice paused Kafka's retention for the topic.
               groups:
                 type: integer
                 description: Number of consumer groups whose offsets are saved.

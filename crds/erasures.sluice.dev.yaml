@@ -169,7 +169,7 @@ spec:
                     - Retention
                     type: string
                   searchedAt:
-                    description: Time up to which the search covered all records.
+                    description: The search covered all records that were written before this time.
                     format: date-time
                     type: string
                   ends:
@@ -211,8 +211,8 @@ spec:
                       type: integer
                       format: int64
                     type: array
-                    description: 'The schema ids that were found at the start of the key, and 0 if the key was found without
-                      an id. The key is erased in all these forms. Present if the Topic sets `schema.keyFraming: Confluent`.'
+                    description: 'The schema ids with which the key was found, where 0 means no id. Sluice erases the key
+                      with each of these ids. Present if the Topic sets `schema.keyFraming: Confluent`.'
                   keyHeader:
                     type: string
                     description: The `__key_schema_id` header of the key's records, in hexadecimal. Sluice adds the same header
@@ -240,7 +240,7 @@ spec:
                       description: A user who approved a plan.
                       properties:
                         user:
-                          description: Name of the user, as the API server authenticated them.
+                          description: User name, as authenticated by the Kubernetes API server.
                           type: string
                         at:
                           description: Time of the request, according to the clock of the operator that admitted it.
@@ -254,7 +254,7 @@ spec:
                     description: The break-glass override, if someone started the replay without its required approvals.
                     properties:
                       user:
-                        description: Name of the user, as the API server authenticated them.
+                        description: User name, as authenticated by the Kubernetes API server.
                         type: string
                       reason:
                         description: Reason that the user gave.
@@ -358,8 +358,7 @@ spec:
                       description: Time from which the key's records are hidden from all readers.
                     amendments:
                       type: integer
-                      description: Number of the archive's amendments that a worker must have read in order to skip the key's
-                        records.
+                      description: A worker skips the key's records only after it has read this many of the archive's amendments.
                       format: int64
                     unreadableFrom:
                       format: date-time
@@ -372,7 +371,7 @@ spec:
                       type: boolean
                     note:
                       type: string
-                      description: Explains the date, or why there is no date.
+                      description: Explanation of the date, or the reason why no date is known.
                   required:
                   - name
                   - archiveId
@@ -444,7 +443,7 @@ spec:
                       description: Name of the topic or object that may contain the key.
                       type: string
                     why:
-                      description: How the key may have reached that place.
+                      description: Why the topic or object may contain the key.
                       type: string
                   required:
                   - where

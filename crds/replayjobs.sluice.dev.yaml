@@ -91,12 +91,12 @@ spec:
                             message: 'source.topics.topic isn''t a name that Kafka allows: use only letters, digits and the
                               characters "." "_" "-", and neither "." nor ".." alone'
                         from:
-                          description: Start (inclusive), instead of the start of the range.
+                          description: Where the replay starts in this topic (inclusive). Overrides `range.from`.
                           properties:
                             offset:
                               minimum: 0
                               type: integer
-                              description: First offset, in every partition to which this applies.
+                              description: First offset to replay. The same offset is used in each partition.
                               format: int64
                             time:
                               format: date-time
@@ -161,12 +161,12 @@ spec:
                             rule: '[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot), has(self.snapshotAt)].filter(x,
                               x).size() == 1'
                         to:
-                          description: End (exclusive), instead of the end of the range.
+                          description: Where the replay ends in this topic (exclusive). Overrides `range.to`.
                           properties:
                             offset:
                               minimum: 0
                               type: integer
-                              description: First offset that isn't replayed, in every partition to which this applies.
+                              description: Offset at which the replay stops (exclusive). The same offset is used in each partition.
                               format: int64
                             time:
                               format: date-time
@@ -180,8 +180,8 @@ spec:
                             ago:
                               maxLength: 32
                               type: string
-                              description: End time as an age. The range includes records that are older than this when the
-                                plan is made.
+                              description: End time, given as an age such as `1h`. The range includes records that are older
+                                than this when the plan is made.
                               x-kubernetes-validations:
                               - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                                 message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w,
@@ -226,7 +226,7 @@ spec:
                             rule: '[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot), has(self.snapshotAt)].filter(x,
                               x).size() == 1'
                         partitions:
-                          description: Partitions of this topic, instead of `range.partitions`.
+                          description: Partitions of this topic to replay. Overrides `range.partitions`.
                           items:
                             minimum: 0
                             type: integer
@@ -262,8 +262,8 @@ spec:
                     maxItems: 100
                     minItems: 1
                     type: array
-                    description: 'With `mode: Copy`, instead of `topic`: several topics that are replayed together, under
-                      one plan. `target.topics` sets the target of each.'
+                    description: 'Several topics to replay together, with one plan. Use it instead of `topic`, with `mode:
+                      Copy`. Set each topic''s target in `target.topics`.'
                     x-kubernetes-list-map-keys:
                     - topic
                     x-kubernetes-list-type: map
@@ -271,8 +271,8 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
-                    description: 'With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its
-                      `deadLetters.topic` is used as the source, and is recorded in `status.sourceTopic`.'
+                    description: 'Name of a ConsumerGroup in this namespace. Use it instead of `topic`, with `mode: Redrive`.
+                      The group''s `deadLetters.topic` is used as the source, and is recorded in `status.sourceTopic`.'
                   archive:
                     description: 'With `mode: Copy`: reads records from this Archive, and the rest of the range from Kafka.
                       The topic doesn''t have to exist in Kafka any more.'
@@ -301,7 +301,7 @@ spec:
                           offset:
                             minimum: 0
                             type: integer
-                            description: First offset, in every partition to which this applies.
+                            description: First offset to replay. The same offset is used in each partition.
                             format: int64
                           time:
                             format: date-time
@@ -366,7 +366,7 @@ spec:
                           offset:
                             minimum: 0
                             type: integer
-                            description: First offset that isn't replayed, in every partition to which this applies.
+                            description: Offset at which the replay stops (exclusive). The same offset is used in each partition.
                             format: int64
                           time:
                             format: date-time
@@ -379,8 +379,8 @@ spec:
                           ago:
                             maxLength: 32
                             type: string
-                            description: End time as an age. The range includes records that are older than this when the
-                              plan is made.
+                            description: End time, given as an age such as `1h`. The range includes records that are older
+                              than this when the plan is made.
                             x-kubernetes-validations:
                             - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                               message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days), w,
@@ -443,12 +443,12 @@ spec:
                               type: integer
                               format: int64
                             from:
-                              description: Start (inclusive), instead of the start of the range.
+                              description: Where the replay starts in this partition (inclusive). Overrides `range.from`.
                               properties:
                                 offset:
                                   minimum: 0
                                   type: integer
-                                  description: First offset, in every partition to which this applies.
+                                  description: First offset to replay. The same offset is used in each partition.
                                   format: int64
                                 time:
                                   format: date-time
@@ -506,12 +506,13 @@ spec:
                               x-kubernetes-validations:
                               - *id003
                             to:
-                              description: End (exclusive), instead of the end of the range.
+                              description: Where the replay ends in this partition (exclusive). Overrides `range.to`.
                               properties:
                                 offset:
                                   minimum: 0
                                   type: integer
-                                  description: First offset that isn't replayed, in every partition to which this applies.
+                                  description: Offset at which the replay stops (exclusive). The same offset is used in each
+                                    partition.
                                   format: int64
                                 time:
                                   format: date-time
@@ -524,8 +525,8 @@ spec:
                                 ago:
                                   maxLength: 32
                                   type: string
-                                  description: End time as an age. The range includes records that are older than this when
-                                    the plan is made.
+                                  description: End time, given as an age such as `1h`. The range includes records that are
+                                    older than this when the plan is made.
                                   x-kubernetes-validations:
                                   - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                                     message: 'ago has to be a duration, such as 7d, 1d12h or 2w. The units are y (365 days),
@@ -570,7 +571,7 @@ spec:
                           - partition
                           type: object
                           x-kubernetes-validations:
-                          - message: 'an override is empty: set from or to in it, or remove it'
+                          - message: 'an override is empty: set its from or to field, or remove the override'
                             rule: has(self.from) || has(self.to)
                           - message: 'the range ends before it starts: to.offset is below from.offset'
                             rule: '!has(self.from) || !has(self.to) || !has(self.from.offset) || !has(self.to.offset) || self.from.offset
@@ -701,7 +702,7 @@ spec:
                       description: One of several source topics, and its target topic.
                       properties:
                         source:
-                          description: The topic in `source.topics`.
+                          description: Name of a topic that is listed in `source.topics`.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -730,8 +731,8 @@ spec:
                     maxItems: 100
                     minItems: 1
                     type: array
-                    description: 'With `source.topics`, instead of `topic`: the target of each source topic. Each source topic
-                      needs a different target.'
+                    description: The target of each topic in `source.topics`. Use it instead of `topic`. Each source topic
+                      needs a different target.
                     x-kubernetes-list-map-keys:
                     - source
                     x-kubernetes-list-type: map
@@ -800,13 +801,13 @@ spec:
                         fromVersion:
                           minimum: 1
                           type: integer
-                          description: 'Instead of `fromId`: the version''s number, as in `status.schema.versions` of the
-                            source''s Topic. A schema without versions has the number 1.'
+                          description: Schema version to convert, as listed in `status.schema.versions` of the source's Topic.
+                            Use it instead of `fromId`. A schema without versions counts as version 1.
                           format: int64
                         cel:
                           description: A CEL expression that returns the value in the target's current schema. It can use
-                            the same variables as `select.value.cel`, and `value` has the fields of the version that it was
-                            written with.
+                            the same variables as `select.value.cel`. `value` contains the fields of the schema version that
+                            the record was written with.
                           maxLength: 4096
                           minLength: 1
                           type: string
@@ -866,7 +867,7 @@ spec:
                       description: Destination of the dead letters of one topic.
                       properties:
                         origin:
-                          description: Name in Kafka of the topic that the records came from, as it appears in their headers.
+                          description: Kafka topic that the records came from, as it appears in their headers.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -878,7 +879,7 @@ spec:
                           maxLength: 249
                           minLength: 1
                           type: string
-                          description: 'Name in Kafka of the topic that records are sent to. Default: `origin`.'
+                          description: 'Kafka topic that the records are sent to. Default: `origin`.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
                             message: 'redrive.topics.target isn''t a name that Kafka allows: use only letters, digits and
@@ -930,7 +931,8 @@ spec:
                     minLength: 1
                     type: string
                   topics:
-                    description: 'Topics in which the group is moved. Default: all topics in which it has committed offsets.'
+                    description: 'Topics whose committed offsets are moved. Default: all topics in which the group has committed
+                      offsets.'
                     items:
                       description: Partitions of one topic.
                       properties:
@@ -1080,13 +1082,13 @@ spec:
                         properties:
                           from:
                             default: 0
-                            description: Start of the range, in per cent (inclusive).
+                            description: Start of the hash range, as a percentage (inclusive).
                             maximum: 99
                             minimum: 0
                             type: integer
                             format: int32
                           to:
-                            description: End of the range, in per cent (exclusive).
+                            description: End of the hash range, as a percentage (exclusive).
                             maximum: 100
                             minimum: 1
                             type: integer
@@ -1233,7 +1235,8 @@ spec:
                       has to be a string, bytes or a whole number. Records without it are copied.'
                     x-kubernetes-validations:
                     - rule: self.matches('^value(\\.([A-Za-z_][A-Za-z0-9_]*)|\\[\'([^\'\\\\]+)\'\\])+$')
-                      message: has to be the path of a field, such as value.order.id, or value['order-id'] for other names
+                      message: has to be the path of a field, such as value.order.id, or value['order-id'] if a name contains
+                        special characters
                 required:
                 - by
                 type: object
@@ -1300,8 +1303,8 @@ spec:
                     minLength: 1
                     type: string
                     description: Name in Kafka of the topic for invalid records. The topic must exist, and have every partition
-                      that is copied from the source. It can't be the source or a target. The records keep partition, key,
-                      value, timestamp and headers, and get the headers `sluice-dead-letter-reason`, `sluice-dead-letter-source`
+                      that is copied from the source. It can't be the source or a target. The records keep their partition,
+                      key, value, timestamp and headers, and get the headers `sluice-dead-letter-reason`, `sluice-dead-letter-source`
                       (topic/partition/offset) and `sluice-dead-letter-job`.
                     x-kubernetes-validations:
                     - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
@@ -1311,7 +1314,7 @@ spec:
                     description: 'How much of a record''s contents is shown in `status.progress.invalidRecords`, in error
                       messages, and in `status.estimate` of a dry run. `Redacted`: only the record''s partition and offset,
                       and the part of the schema that it violates. `Full`: also a description of the error, and the beginning
-                      of key and value. Anyone who can read ReplayJobs can see this information.'
+                      of the key and the value. Anyone who can read ReplayJobs can see this information.'
                     enum:
                     - Redacted
                     - Full
@@ -1346,8 +1349,9 @@ spec:
                 maxItems: 200
                 minItems: 1
                 type: array
-                description: 'Topics with `delivery: AtMostOnce` in which this replay may deliver records again, either by
-                  writing to them or by moving a group back. Use the topics'' names in Kafka.'
+                description: 'Allows this replay to deliver records again in the listed topics, although they are set to `delivery:
+                  AtMostOnce`. This applies both to copying records and to moving a group back. Use the topics'' names in
+                  Kafka.'
                 x-kubernetes-list-type: set
               dryRun:
                 default: false
@@ -1385,9 +1389,9 @@ spec:
                       because workers write that much in one transaction until they receive a new limit.'
                     format: int64
                   original:
-                    description: Writes the records of each partition with the same gaps as between their timestamps, starting
-                      with the partition's first record in the range. If other limits delay records, the replay makes up for
-                      at most one second of the delay.
+                    description: Reproduces the original timing. In each partition, records are written at the intervals between
+                      their timestamps, starting with the first record in the range. If other limits delay records, the replay
+                      makes up for at most one second of the delay.
                     properties:
                       factor:
                         default: 1.0
@@ -1435,8 +1439,8 @@ spec:
                           lagAbove:
                             description: The replay pauses while the group's total lag is above this number of records. If
                               this number is lower than the number of partitions, Sluice uses the number of partitions instead.
-                              The reason is that groups never commit past the last transaction marker, so each partition may
-                              keep a lag of 1. In a partition without a committed offset, all records count as lag.
+                              This is because a transaction marker at the end of a partition can leave a lag of 1. In a partition
+                              without a committed offset, all records count as lag.
                             minimum: 1
                             type: integer
                             format: int64
@@ -1527,11 +1531,11 @@ spec:
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
-                      nodes.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a
+                      different Kubernetes node.
                   topologySpreadConstraints:
-                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
-                      different zones.
+                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to
+                      spread the pods over zones.
                     items:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
@@ -1540,7 +1544,8 @@ spec:
                           type: integer
                           format: int64
                         topologyKey:
-                          description: Label of Kubernetes nodes. Each of its values is a domain over which pods are spread.
+                          description: Key of a node label. Nodes with the same value form a domain, and pods are spread over
+                            the domains.
                           type: string
                         whenUnsatisfiable:
                           description: '`DoNotSchedule` or `ScheduleAnyway`.'
@@ -1576,8 +1581,8 @@ spec:
                               type: array
                           type: object
                         matchLabelKeys:
-                          description: Keys of labels. Only pods that have the same values in these labels as this pod are
-                            counted.
+                          description: Keys of pod labels. A pod is counted only if its values for these labels match this
+                            pod's.
                           items:
                             type: string
                           type: array
@@ -1989,7 +1994,7 @@ spec:
                             description: A version of the source's schema, and the schema that its records use in the target.
                             properties:
                               key:
-                                description: Whether this is a version of the key schema.
+                                description: True if this entry is for the key schema rather than the value schema.
                                 type: boolean
                               version:
                                 description: Number of the version.
@@ -2079,8 +2084,8 @@ spec:
                         restoredAt:
                           format: date-time
                           type: string
-                          description: 'With `format: ShareGroup`: when the cluster was restored from an archive. Earlier
-                            dead letters point to offsets from before the restore, so they count as unresolvable.'
+                          description: 'With `format: ShareGroup`: when the cluster was restored from an archive. Older dead
+                            letters point to offsets from before the restore, so their original records can''t be found.'
                         target:
                           description: The topic that the dead letters are sent to.
                           type: string
@@ -2129,7 +2134,7 @@ spec:
                       description: A version of the source's schema, and the schema that its records use in the target.
                       properties:
                         key:
-                          description: Whether this is a version of the key schema.
+                          description: True if this entry is for the key schema rather than the value schema.
                           type: boolean
                         version:
                           description: Number of the version.
@@ -2194,7 +2199,7 @@ spec:
                       properties:
                         topic:
                           type: string
-                          description: Topic of the partition, if the replay has several (`topics`).
+                          description: Topic of the partition. Set only if the replay has several topics.
                         partition:
                           description: Partition.
                           type: integer
@@ -2204,7 +2209,7 @@ spec:
                           type: integer
                           format: int64
                         end:
-                          description: First offset that isn't replayed.
+                          description: Offset at which the range ends (exclusive).
                           type: integer
                           format: int64
                         shard:
@@ -2225,9 +2230,9 @@ spec:
                             see `plan.toTime`.
                         unreadFrom:
                           type: integer
-                          description: For a range that ends at a time, the offset at which the replay stops reading, because
-                            all records that Sluice sampled after it are later than the range. Omitted if no record of the
-                            range can come after the offset in `end`. To read the whole partition, set `source.range.readToEnd`.
+                          description: Offset at which the replay stops reading, if the range has an end time. All records
+                            that Sluice sampled after this offset are newer than the end time. Omitted if no record of the
+                            range can come after `end`. To read the whole partition, set `source.range.readToEnd`.
                           format: int64
                       required:
                       - partition
@@ -2250,7 +2255,7 @@ spec:
                         type: integer
                         format: int64
                       shards:
-                        description: Worker of each partition, in the order of `partitions`.
+                        description: The worker assigned to each partition, in the same order as `partitions`.
                         items:
                           type: integer
                           format: int64
@@ -2357,13 +2362,13 @@ spec:
                           format: int64
                         topic:
                           type: string
-                          description: Source topic of the example. Present only if the replay has several.
+                          description: Source topic of the example record. Present only if the replay has several topics.
                         partition:
-                          description: Partition of the example.
+                          description: Partition of the example record.
                           type: integer
                           format: int64
                         offset:
-                          description: Offset of the example.
+                          description: Offset of the example record.
                           type: integer
                           format: int64
                         reason:
@@ -2377,12 +2382,12 @@ spec:
                       - reason
                       type: object
                     type: array
-                    description: Estimated numbers of records for which the expression in `select.value` can't be evaluated
-                      or compares different types, by cause. Rare causes may be missing from the sample.
+                    description: Estimated number of records, for each cause, for which the expression in `select.value` can't
+                      be evaluated or compares different types. Rare causes may be missing from the sample.
                   seconds:
                     type: integer
-                    description: Estimated duration in seconds, from when the workers have started. It is based on `pace`
-                      or on the usual speed of workers, and the brokers may be slower. Omitted if `pace.original.longestGapSeconds`
+                    description: Estimated duration in seconds, excluding worker startup. It is based on `pace` or on the
+                      usual speed of workers, so slow brokers can make the replay take longer. Omitted if `pace.original.longestGapSeconds`
                       is set.
                     format: int64
                   lookedAt:
@@ -2391,7 +2396,7 @@ spec:
                     format: int64
                   problem:
                     type: string
-                    description: Error for the first sampled record at which the replay would fail, if there is one.
+                    description: The first error in the sample that would make the replay fail, if there is one.
                   samples:
                     description: Some of the records that would be written.
                     items:
@@ -2499,17 +2504,17 @@ spec:
                     type: integer
                     format: int64
                   backward:
-                    description: Total number of offsets by which the group moves back, and which it consumes again.
+                    description: Total number of offsets by which the group moves back. It consumes those records again.
                     type: integer
                     format: int64
                   forward:
-                    description: Total number of offsets by which the group moves forward, and which it never consumes.
+                    description: Total number of offsets by which the group moves forward. It skips those records.
                     type: integer
                     format: int64
                   skipped:
                     type: integer
-                    description: Number of the offsets counted in `forward` that still exist in Kafka. The group skips at
-                      most this many records.
+                    description: How many of the offsets in `forward` still exist in Kafka. The group skips at most this many
+                      records.
                     format: int64
                   positions:
                     description: The old and new offset of each partition that is moved. With more than 100 partitions, only
@@ -2599,13 +2604,13 @@ spec:
                           format: int64
                         topic:
                           type: string
-                          description: Source topic of the example. Present only if the replay has several.
+                          description: Source topic of the example record. Present only if the replay has several topics.
                         partition:
-                          description: Partition of the example.
+                          description: Partition of the example record.
                           type: integer
                           format: int64
                         offset:
-                          description: Offset of the example.
+                          description: Offset of the example record.
                           type: integer
                           format: int64
                         reason:
@@ -2614,7 +2619,7 @@ spec:
                       required: *id011
                       type: object
                     type: array
-                    description: The records in `unevaluated` by cause, and the records for which the expression compared
+                    description: A breakdown of `unevaluated` by cause. It also counts records for which the expression compared
                       different types. `kubectl sluice replay report` prints a command that lists the unevaluated records.
                   superseded:
                     default: 0
@@ -2625,7 +2630,8 @@ spec:
                   present:
                     default: 0
                     description: Records that `skipPresent` skipped, because they are already in the target. In a Redrive,
-                      share group dead letters that refer to the same record as a later dead letter.
+                      it counts share group dead letters that were skipped because a later dead letter refers to the same
+                      record.
                     type: integer
                     format: int64
                   invalid:
@@ -2641,7 +2647,8 @@ spec:
                     format: int64
                   unroutable:
                     default: 0
-                    description: Dead letters that weren't sent back, because their headers don't refer to an allowed origin.
+                    description: Dead letters that weren't sent back, for example because their headers refer to no topic
+                      in `redrive.topics`.
                     type: integer
                     format: int64
                   unresolvable:
@@ -2659,8 +2666,8 @@ spec:
                     format: int64
                   expired:
                     default: 0
-                    description: 'Offsets whose records the source''s retention deleted before they were copied (`source.onExpired:
-                      Skip`).'
+                    description: 'Number of offsets that were skipped because retention deleted their records before they
+                      were copied (`source.onExpired: Skip`).'
                     type: integer
                     format: int64
                   checksum:
@@ -2670,8 +2677,8 @@ spec:
                     type: integer
                     format: int64
                   invalidRecords:
-                    description: Examples of records that are invalid or can't be sent back. The examples are the first such
-                      records in their partitions.
+                    description: Examples of records that are invalid or can't be sent back. The examples are the first affected
+                      records of each partition.
                     items:
                       description: A record of the source whose value isn't what the target's schema says, or that can't be
                         sent back.
@@ -2722,7 +2729,8 @@ spec:
                         format: date-time
                         type: string
                       reason:
-                        description: 'Reason of the `Ready` condition: `KafkaUnreachable`, or `Running` if Kafka responds.'
+                        description: 'Reason that the `Ready` condition shows during the outage: `KafkaUnreachable`, or `Running`
+                          if Kafka still responds.'
                         type: string
                       message:
                         description: The latest error.
@@ -2750,7 +2758,7 @@ spec:
                 description: Requests to suspend, resume, cancel, revoke or undo the replay.
                 properties:
                   wanted:
-                    description: The latest request.
+                    description: The latest request to control the replay, such as suspend or cancel.
                     enum:
                     - Run
                     - Suspend
@@ -2768,7 +2776,7 @@ spec:
                 - wanted
                 type: object
               approval:
-                description: The approvals with which the replay started, if it needed any.
+                description: The approvals that allowed the replay to start, if it needed any.
                 properties:
                   planHash:
                     description: Hash of the plan that was approved.
@@ -2783,7 +2791,7 @@ spec:
                       description: A user who approved a plan.
                       properties:
                         user:
-                          description: Name of the user, as the API server authenticated them.
+                          description: User name, as authenticated by the Kubernetes API server.
                           type: string
                         at:
                           description: Time of the request, according to the clock of the operator that admitted it.
@@ -2797,7 +2805,7 @@ spec:
                     description: The break-glass override, if someone started the replay without its required approvals.
                     properties:
                       user:
-                        description: Name of the user, as the API server authenticated them.
+                        description: User name, as authenticated by the Kubernetes API server.
                         type: string
                       reason:
                         description: Reason that the user gave.
@@ -2817,8 +2825,8 @@ spec:
               startTime:
                 format: date-time
                 type: string
-                description: When the workers were started or resumed. For a Rewind, when it started waiting for its group
-                  or was resumed. `activeDeadlineSeconds` is measured from this time.
+                description: When the workers were started or resumed. For a Rewind, when it was resumed or started waiting
+                  for the group's members to leave. `activeDeadlineSeconds` is measured from this time.
               completionTime:
                 format: date-time
                 type: string

@@ -78,7 +78,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               backpressure:
-                description: Producers that are slowed while the group is behind, or a disk is nearly full.
+                description: Slow down producers while the group is behind or a broker's disk is nearly full.
                 properties:
                   users:
                     description: Users whose producers Sluice may slow down. A quota applies to all topics that a user writes
@@ -140,10 +140,10 @@ spec:
                 type: object
               startPosition:
                 description: Where the group starts in partitions without a committed offset. Sluice commits this offset while
-                  the group has no members. It does so again if offsets expire, unless `snapshots` is set. In that case, `Latest`
-                  doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are added later
-                  start at their first record. While the group has members, their `auto.offset.reset` applies instead, so
-                  set it to `earliest`.
+                  the group has no members. It does so again if offsets expire, unless `snapshots` is set. After an expiry,
+                  `Latest` doesn't skip records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are
+                  added later start at their first record. While the group has members, their `auto.offset.reset` applies
+                  instead, so set it to `earliest`.
                 properties:
                   from:
                     description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, Sluice
@@ -239,7 +239,7 @@ spec:
                 - message: 'targetPercent requires a lag limit: set maxRecords or maxSeconds'
                   rule: '!has(self.targetPercent) || has(self.maxRecords) || has(self.maxSeconds)'
               type:
-                description: '`Share`: a share group, whose members consume records like a queue (Kafka 4.2 or later). Default:
+                description: '`Share`: a share group, whose members consume a topic as a queue (Kafka 4.2 or later). Default:
                   `Consumer`, for all other groups.'
                 enum:
                 - Consumer
@@ -291,8 +291,8 @@ spec:
                         "." "_" "-", and neither "." nor ".." alone'
                   format:
                     description: 'Format of the dead letters'' headers, with the same values as a ReplayJob''s `redrive.format`.
-                      Sluice reads from these headers why each record failed. Default: `ShareGroup` for a share group; otherwise
-                      no reasons are read.'
+                      Sluice reads each record''s failure reason from these headers. Default: `ShareGroup` for a share group;
+                      for other groups, no reasons are read.'
                     enum:
                     - Connect
                     - Spring
@@ -431,7 +431,7 @@ spec:
                         measuredBytesPerSecond:
                           type: integer
                           description: Growth of the User's topics on the busiest broker before the User was slowed, in bytes
-                            per second. Sluice removes the limit when it has raised the limit back to this rate.
+                            per second. Once the limit is back up at this rate, Sluice removes it.
                           format: int64
                         changedAt:
                           format: date-time
@@ -495,12 +495,12 @@ spec:
                   activeAt:
                     format: date-time
                     type: string
-                    description: 'A time after which the group is known to have been active: it was created, or it had members
-                      and committed. If all its offsets disappear less than `offsets.retention.minutes` after this time, they
-                      can''t have expired, so someone has deleted the group.'
+                    description: 'A time after which the group is known to have been active: it was created, or its members
+                      committed offsets. If all its offsets disappear less than `offsets.retention.minutes` after this time,
+                      they can''t have expired, so someone has deleted the group.'
                   lastLoss:
                     type: string
-                    description: When offsets of the group last disappeared, and what Sluice did.
+                    description: When the group last lost committed offsets, and what Sluice did about it.
                 required:
                 - clusterId
                 type: object
@@ -510,7 +510,7 @@ spec:
                   description: Something that happened to the group's positions.
                   properties:
                     reason:
-                      description: Reason of the Event that reported it.
+                      description: Reason of the Event that reported the problem.
                       type: string
                     at:
                       description: When Sluice last detected the problem.
@@ -520,8 +520,8 @@ spec:
                       description: What happened, and what to do.
                       type: string
                     loss:
-                      description: Whether the group may skip or repeat records because of it. The condition `OffsetsKept`
-                        is `False` then.
+                      description: Whether the group may skip or repeat records because of the problem. If so, the `OffsetsKept`
+                        condition is `False`.
                       type: boolean
                     records:
                       type: integer
@@ -546,7 +546,8 @@ spec:
                     type: string
                   count:
                     type: integer
-                    description: Number of members. Present only for the protocols `classic` and `consumer`.
+                    description: Number of members. Present for the protocols `classic` and `consumer`, and for share groups
+                      that have members.
                     format: int64
                   members:
                     description: The first 100 members.
@@ -582,7 +583,7 @@ spec:
                 - time
                 type: object
               stuck:
-                description: The first 20 partitions in which members commit nothing while records arrive.
+                description: The first 20 partitions in which the group commits no offsets although records are arriving.
                 items:
                   description: A partition in which the group's members commit nothing while records arrive.
                   properties:
@@ -620,7 +621,7 @@ spec:
                     end:
                       format: date-time
                       type: string
-                      description: When the lag was within the objective again. Missing while the breach lasts.
+                      description: When the lag returned to within the objective. Missing while the breach lasts.
                     seconds:
                       type: integer
                       description: Seconds above the objective, if several breaches were merged into this one.
@@ -648,7 +649,7 @@ spec:
                     description: Total lag in offsets. Missing if the lag of any partition is unknown.
                     format: int64
                   partitions:
-                    description: The 500 partitions furthest behind.
+                    description: The partitions with the highest lag, up to 500.
                     items:
                       description: Lag of the group in one partition.
                       properties:
@@ -716,7 +717,7 @@ spec:
                     description: The latest dead letters that were deleted before a Redrive had read them.
                     properties:
                       at:
-                        description: When Sluice last found such records.
+                        description: When Sluice last found affected records.
                         format: date-time
                         type: string
                       records:
@@ -776,8 +777,8 @@ spec:
               topicIds:
                 additionalProperties:
                   type: string
-                description: Topics in which the group has started, with their Kafka ids. A topic that was created again has
-                  another id, and the group consumes it from its first record.
+                description: Topics that the group has started to consume, with their Kafka ids. A recreated topic has a new
+                  id, and the group consumes it from its first record.
                 type: object
               unstartedTopicIds:
                 additionalProperties:
@@ -788,8 +789,8 @@ spec:
                 additionalProperties:
                   type: integer
                   format: int64
-                description: Number of partitions in which the group has started, by topic. The group reads partitions that
-                  are added later from their first record, and the number grows once it has offsets for them.
+                description: Number of partitions that the group has started to consume, by topic. A partition that is added
+                  later is read from its first record, and is counted once the group has an offset in it.
                 type: object
             type: object
             default:

@@ -63,7 +63,7 @@ spec:
                         message: the name of a pool must start with a letter, contain only lower-case letters, digits and
                           -, and not end with a hyphen
                     roles:
-                      description: '`controller`, `broker` or both.'
+                      description: 'Roles of the nodes: `controller`, `broker` or both.'
                       items:
                         description: KRaft process roles.
                         enum:
@@ -81,11 +81,11 @@ spec:
                       type: integer
                       format: int32
                     storage:
-                      description: Each node's volume.
+                      description: Settings for each node's volume.
                       properties:
                         size:
-                          description: Minimum size, as a Kubernetes quantity. Can be raised if the storage class allows it,
-                            but not lowered.
+                          description: Minimum size of each volume, such as `100Gi`. You can raise it if the storage class
+                            allows expansion, but you can't lower it.
                           maxLength: 30
                           type: string
                           x-kubernetes-validations:
@@ -100,8 +100,8 @@ spec:
                           description: 'Storage class. Default: the Kubernetes cluster''s default class.'
                         encryption:
                           description: With `Required`, Sluice creates volumes only with a storage class that is known to
-                            encrypt them, and reports volumes that aren't known to be encrypted. Setting this field restarts
-                            no nodes.
+                            encrypt them, and reports volumes that aren't known to be encrypted. Setting this field doesn't
+                            restart any nodes.
                           enum:
                           - Required
                           type: string
@@ -150,7 +150,7 @@ spec:
                           description: Resource limits of the container, such as `cpu` and `memory`.
                       type: object
                     jvm:
-                      description: The Java virtual machine.
+                      description: Settings of the Java virtual machine.
                       properties:
                         heap:
                           maxLength: 11
@@ -216,11 +216,11 @@ spec:
                         affinity:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
-                            nodes.
+                          description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod
+                            on a different Kubernetes node.
                         topologySpreadConstraints:
-                          description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
-                            different zones.
+                          description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries
+                            to spread the pods over zones.
                           items:
                             description: Constraint on the spread of pods over Kubernetes nodes.
                             properties:
@@ -229,8 +229,8 @@ spec:
                                 type: integer
                                 format: int64
                               topologyKey:
-                                description: Label of Kubernetes nodes. Each of its values is a domain over which pods are
-                                  spread.
+                                description: Key of a node label. Nodes with the same value form a domain, and pods are spread
+                                  over the domains.
                                 type: string
                               whenUnsatisfiable:
                                 description: '`DoNotSchedule` or `ScheduleAnyway`.'
@@ -266,8 +266,8 @@ spec:
                                     type: array
                                 type: object
                               matchLabelKeys:
-                                description: Keys of labels. Only pods that have the same values in these labels as this pod
-                                  are counted.
+                                description: Keys of pod labels. A pod is counted only if its values for these labels match
+                                  this pod's.
                                 items:
                                   type: string
                                 type: array
@@ -420,7 +420,7 @@ spec:
                               or set runAsNonRoot: true and privileged: false'
                             rule: (!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)
                         env:
-                          description: 'Environment variables of Kafka''s container. `jvm.options` may refer to them: `$(NAME)`.'
+                          description: Environment variables of Kafka's container. `jvm.options` may refer to them as `$(NAME)`.
                           items:
                             description: An environment variable.
                             properties:
@@ -458,7 +458,7 @@ spec:
                             description: A volume of the pod.
                             properties:
                               name:
-                                description: Name of the volume, for `volumeMounts`.
+                                description: Name by which `volumeMounts` refers to the volume.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
@@ -534,7 +534,7 @@ spec:
                                 minLength: 1
                                 type: string
                               mountPath:
-                                description: Path in the container.
+                                description: Path in the container at which the volume is mounted.
                                 maxLength: 1024
                                 minLength: 1
                                 type: string
@@ -543,7 +543,7 @@ spec:
                                 description: Path in the volume to mount instead of its root.
                               subPathExpr:
                                 type: string
-                                description: 'Path in the volume, with variables: `$(POD_NAME)`.'
+                                description: Like `subPath`, but can contain variables such as `$(POD_NAME)`.
                               readOnly:
                                 type: boolean
                                 description: Whether the volume is mounted read-only.
@@ -582,8 +582,8 @@ spec:
                           - mountPath
                           x-kubernetes-list-type: map
                         sidecars:
-                          description: Containers that run alongside Kafka. Kafka serves clients, and Sluice restarts nodes,
-                            even if these containers aren't running.
+                          description: Containers that run alongside Kafka. A sidecar that isn't running doesn't prevent Kafka
+                            from serving clients, and doesn't block rolling restarts.
                           items:
                             description: A container beside Kafka, or before it.
                             properties:
@@ -650,7 +650,7 @@ spec:
                                   description: A port of a container.
                                   properties:
                                     containerPort:
-                                      description: Number of the port.
+                                      description: Port number.
                                       maximum: 65535
                                       minimum: 1
                                       type: integer
@@ -703,7 +703,7 @@ spec:
                                       minLength: 1
                                       type: string
                                     mountPath:
-                                      description: Path in the container.
+                                      description: Path in the container at which the volume is mounted.
                                       maxLength: 1024
                                       minLength: 1
                                       type: string
@@ -712,7 +712,7 @@ spec:
                                       description: Path in the volume to mount instead of its root.
                                     subPathExpr:
                                       type: string
-                                      description: 'Path in the volume, with variables: `$(POD_NAME)`.'
+                                      description: Like `subPath`, but can contain variables such as `$(POD_NAME)`.
                                     readOnly:
                                       type: boolean
                                       description: Whether the volume is mounted read-only.
@@ -850,7 +850,7 @@ spec:
                                   description: A port of a container.
                                   properties:
                                     containerPort:
-                                      description: Number of the port.
+                                      description: Port number.
                                       maximum: 65535
                                       minimum: 1
                                       type: integer
@@ -893,7 +893,7 @@ spec:
                                       minLength: 1
                                       type: string
                                     mountPath:
-                                      description: Path in the container.
+                                      description: Path in the container at which the volume is mounted.
                                       maxLength: 1024
                                       minLength: 1
                                       type: string
@@ -902,7 +902,7 @@ spec:
                                       description: Path in the volume to mount instead of its root.
                                     subPathExpr:
                                       type: string
-                                      description: 'Path in the volume, with variables: `$(POD_NAME)`.'
+                                      description: Like `subPath`, but can contain variables such as `$(POD_NAME)`.
                                     readOnly:
                                       type: boolean
                                       description: Whether the volume is mounted read-only.
@@ -1226,7 +1226,8 @@ spec:
                         message: the name of a listener must start with a letter, and contain only lower-case letters and
                           digits
                     port:
-                      description: Port in the pods. 9090 and 9091 are reserved for Sluice, and 9404 for the nodes' metrics.
+                      description: Port on which the broker pods listen. 9090 and 9091 are reserved for Sluice, and 9404 for
+                        the nodes' metrics.
                       maximum: 65535
                       minimum: 9092
                       type: integer
@@ -1255,7 +1256,7 @@ spec:
                       - OIDC
                       type: string
                     oidc:
-                      description: 'With OIDC: the issuer of the tokens.'
+                      description: The issuer of the tokens, if `authentication` is `OIDC`.
                       properties:
                         issuer:
                           description: URL of the issuer, exactly as in the tokens' `iss` claim.
@@ -1351,8 +1352,8 @@ spec:
                         minimum: 1
                         type: integer
                         format: int32
-                      description: 'With NodePort: fixed ports, by node id or `bootstrap`. Brokers that don''t exist yet can
-                        be listed, too. Kubernetes chooses all other ports.'
+                      description: Fixed ports for a `NodePort` listener. Each key is a node id or `bootstrap`. Brokers that
+                        don't exist yet can be listed, too. Kubernetes chooses all other ports.
                       maxProperties: 1000
                       type: object
                       x-kubernetes-validations:
@@ -1368,18 +1369,18 @@ spec:
                       maxLength: 253
                       minLength: 1
                       type: string
-                      description: 'With LoadBalancer: which implementation creates the load balancers, if the cluster has
-                        several.'
+                      description: Load balancer implementation for a `LoadBalancer` listener, if the Kubernetes cluster has
+                        several.
                     externalTrafficPolicy:
-                      description: 'With LoadBalancer: `Local` sends traffic only to the Kubernetes node that runs the broker,
-                        and preserves clients'' IP addresses. The Kubernetes default is `Cluster`.'
+                      description: Traffic policy of a `LoadBalancer` listener. `Local` sends traffic only to the Kubernetes
+                        node that runs the broker, and preserves clients' IP addresses. The Kubernetes default is `Cluster`.
                       enum:
                       - Cluster
                       - Local
                       type: string
                     loadBalancerSourceRanges:
-                      description: 'With LoadBalancer: networks that may connect, if the load balancer supports this. If the
-                        list is empty, any network may connect.'
+                      description: Networks that may connect to a `LoadBalancer` listener, if the load balancer supports this
+                        restriction. If the list is empty, any network may connect.
                       items:
                         maxLength: 50
                         type: string
@@ -1390,7 +1391,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     tlsRoute:
-                      description: 'With TLSRoute: the Gateway and the host names.'
+                      description: The Gateway and the host names of a `TLSRoute` listener.
                       properties:
                         parentRefs:
                           description: Gateways that clients connect to, as in a TLSRoute. Their listeners need protocol TLS
@@ -1451,7 +1452,7 @@ spec:
                       type: object
                     certificate:
                       description: A certificate from your own PKI, instead of one that Sluice signs. Requires `spec.keys`.
-                        Setting or renewing the certificate restarts no nodes.
+                        Setting or renewing the certificate doesn't restart any nodes.
                       properties:
                         secretName:
                           maxLength: 253
@@ -1581,7 +1582,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               template:
-                description: Additions to the pod of every node.
+                description: Settings that are added to the pod of every Kafka node.
                 properties:
                   labels:
                     additionalProperties:
@@ -1624,11 +1625,11 @@ spec:
                   affinity:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which prefers different Kubernetes
-                      nodes.
+                    description: Affinity. For Kafka nodes, it replaces Sluice's default, which tries to run each pod on a
+                      different Kubernetes node.
                   topologySpreadConstraints:
-                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
-                      different zones.
+                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which tries to
+                      spread the pods over zones.
                     items:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
@@ -1637,7 +1638,8 @@ spec:
                           type: integer
                           format: int64
                         topologyKey:
-                          description: Label of Kubernetes nodes. Each of its values is a domain over which pods are spread.
+                          description: Key of a node label. Nodes with the same value form a domain, and pods are spread over
+                            the domains.
                           type: string
                         whenUnsatisfiable:
                           description: '`DoNotSchedule` or `ScheduleAnyway`.'
@@ -1671,8 +1673,8 @@ spec:
                               type: array
                           type: object
                         matchLabelKeys:
-                          description: Keys of labels. Only pods that have the same values in these labels as this pod are
-                            counted.
+                          description: Keys of pod labels. A pod is counted only if its values for these labels match this
+                            pod's.
                           items:
                             type: string
                           type: array
@@ -1812,7 +1814,7 @@ spec:
                     - *id015
                     - *id016
                   env:
-                    description: 'Environment variables of Kafka''s container. `jvm.options` may refer to them: `$(NAME)`.'
+                    description: Environment variables of Kafka's container. `jvm.options` may refer to them as `$(NAME)`.
                     items:
                       description: An environment variable.
                       properties:
@@ -1843,7 +1845,7 @@ spec:
                       description: A volume of the pod.
                       properties:
                         name:
-                          description: Name of the volume, for `volumeMounts`.
+                          description: Name by which `volumeMounts` refers to the volume.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -1907,7 +1909,7 @@ spec:
                           minLength: 1
                           type: string
                         mountPath:
-                          description: Path in the container.
+                          description: Path in the container at which the volume is mounted.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -1916,7 +1918,7 @@ spec:
                           description: Path in the volume to mount instead of its root.
                         subPathExpr:
                           type: string
-                          description: 'Path in the volume, with variables: `$(POD_NAME)`.'
+                          description: Like `subPath`, but can contain variables such as `$(POD_NAME)`.
                         readOnly:
                           type: boolean
                           description: Whether the volume is mounted read-only.
@@ -1937,8 +1939,8 @@ spec:
                     x-kubernetes-list-map-keys: *id027
                     x-kubernetes-list-type: map
                   sidecars:
-                    description: Containers that run alongside Kafka. Kafka serves clients, and Sluice restarts nodes, even
-                      if these containers aren't running.
+                    description: Containers that run alongside Kafka. A sidecar that isn't running doesn't prevent Kafka from
+                      serving clients, and doesn't block rolling restarts.
                     items:
                       description: A container beside Kafka, or before it.
                       properties:
@@ -2003,7 +2005,7 @@ spec:
                             description: A port of a container.
                             properties:
                               containerPort:
-                                description: Number of the port.
+                                description: Port number.
                                 maximum: 65535
                                 minimum: 1
                                 type: integer
@@ -2046,7 +2048,7 @@ spec:
                                 minLength: 1
                                 type: string
                               mountPath:
-                                description: Path in the container.
+                                description: Path in the container at which the volume is mounted.
                                 maxLength: 1024
                                 minLength: 1
                                 type: string
@@ -2055,7 +2057,7 @@ spec:
                                 description: Path in the volume to mount instead of its root.
                               subPathExpr:
                                 type: string
-                                description: 'Path in the volume, with variables: `$(POD_NAME)`.'
+                                description: Like `subPath`, but can contain variables such as `$(POD_NAME)`.
                               readOnly:
                                 type: boolean
                                 description: Whether the volume is mounted read-only.
@@ -2177,7 +2179,7 @@ spec:
                             description: A port of a container.
                             properties:
                               containerPort:
-                                description: Number of the port.
+                                description: Port number.
                                 maximum: 65535
                                 minimum: 1
                                 type: integer
@@ -2220,7 +2222,7 @@ spec:
                                 minLength: 1
                                 type: string
                               mountPath:
-                                description: Path in the container.
+                                description: Path in the container at which the volume is mounted.
                                 maxLength: 1024
                                 minLength: 1
                                 type: string
@@ -2229,7 +2231,7 @@ spec:
                                 description: Path in the volume to mount instead of its root.
                               subPathExpr:
                                 type: string
-                                description: 'Path in the volume, with variables: `$(POD_NAME)`.'
+                                description: Like `subPath`, but can contain variables such as `$(POD_NAME)`.
                               readOnly:
                                 type: boolean
                                 description: Whether the volume is mounted read-only.
@@ -2373,7 +2375,7 @@ spec:
                               description: Range of IP addresses, such as `10.0.0.0/8`.
                               type: string
                             except:
-                              description: Ranges in `cidr` that are excluded.
+                              description: IP ranges to exclude from `cidr`.
                               items:
                                 type: string
                               type: array
@@ -2409,13 +2411,13 @@ spec:
                   back. If this field isn't set, the defaults apply.
                 properties:
                   canary:
-                    description: The first nodes, and the steps after them.
+                    description: How the first nodes (the canaries) are observed, and in which steps the other brokers follow.
                     properties:
                       soakSeconds:
                         default: 60
-                        description: 'Seconds for which upgraded nodes are observed after they are ready. This applies to
-                          the first node, and also to the first broker if the first node isn''t a broker. 0: no pause and
-                          no analysis.'
+                        description: How many seconds Sluice observes upgraded nodes after they become ready. This applies
+                          to the first node, and also to the first broker if the first node isn't a broker. Set 0 to skip
+                          the pause and the analysis.
                         maximum: 604800
                         minimum: 0
                         type: integer
@@ -2439,8 +2441,8 @@ spec:
                               description: Percentage of all brokers, rounded up; at least one broker is upgraded.
                               format: int32
                             soakSeconds:
-                              description: 'Seconds for which upgraded nodes are observed after they are ready. 0: no pause
-                                and no analysis.'
+                              description: How many seconds Sluice observes upgraded nodes after they become ready. Set 0
+                                to skip the pause and the analysis.
                               maximum: 604800
                               minimum: 0
                               type: integer
@@ -2456,8 +2458,8 @@ spec:
                       soakSeconds: 60
                   soakSeconds:
                     default: 60
-                    description: 'Seconds for which upgraded nodes are observed after they are ready. This is the last soak,
-                      after all nodes are upgraded. 0: no pause and no analysis.'
+                    description: How many seconds Sluice observes upgraded nodes after they become ready. This final observation
+                      period (soak) starts when all nodes are upgraded. Set 0 to skip the pause and the analysis.
                     maximum: 604800
                     minimum: 0
                     type: integer
@@ -2478,8 +2480,9 @@ spec:
                     properties:
                       failureLimit:
                         default: 2
-                        description: Number of failures that a soak tolerates. Failures are counted separately for the probe
-                          through each upgraded broker, and for each query. A query fails if its result is outside its limits.
+                        description: Number of failures that are tolerated in each observation period (soak). Failures are
+                          counted separately for the probe through each upgraded broker, and for each query. A query fails
+                          if its result is outside its limits.
                         maximum: 10000
                         minimum: 0
                         type: integer
@@ -2520,7 +2523,7 @@ spec:
                             default: 10
                             description: Minimum percentage of time that the request handlers of an upgraded node must be
                               idle, as in Kafka's `RequestHandlerAvgIdlePercent`. A node also passes if it performs about
-                              as well as the nodes without the upgrade.
+                              as well as the nodes that aren't upgraded yet.
                             maximum: 100
                             minimum: 0
                             type: integer
@@ -2528,17 +2531,17 @@ spec:
                           maxGcPercent:
                             default: 20
                             description: Maximum percentage of time that an upgraded node may spend in garbage collection.
-                              A node also passes if it performs about as well as the nodes without the upgrade.
+                              A node also passes if it performs about as well as the nodes that aren't upgraded yet.
                             maximum: 100
                             minimum: 0
                             type: integer
                             format: int32
                           maxPercentOfOthers:
                             default: 300
-                            description: Limit for the busy time of an upgraded node's request handlers, and for its time
-                              in garbage collections. The limit is a percentage of the median of the nodes that have the same
-                              roles and aren't upgraded. It applies to request handlers only if they are busy for more than
-                              half of the time, and to garbage collections only if they take more than 5 % of the time.
+                            description: Maximum load of an upgraded node, as a percentage of the median load of nodes with
+                              the same roles that aren't upgraded yet. Sluice compares the busy time of the request handlers
+                              if they are busy more than half of the time. It compares the time spent in garbage collection
+                              if that exceeds 5 %.
                             maximum: 1000000
                             minimum: 100
                             type: integer
@@ -2593,14 +2596,14 @@ spec:
                             type: object
                           intervalSeconds:
                             default: 10
-                            description: Seconds between two runs of each query in a soak. Three acceptable results are required,
-                              so a soak lasts at least two intervals.
+                            description: Seconds between two runs of each query during an observation period (soak). Three
+                              acceptable results are required, so a soak lasts at least two intervals.
                             maximum: 3600
                             minimum: 1
                             type: integer
                             format: int32
                           queries:
-                            description: The queries.
+                            description: PromQL queries that an upgrade must pass.
                             items:
                               description: A query to Prometheus, and the values that are accepted.
                               properties:
@@ -2715,9 +2718,9 @@ spec:
                     default: Fill
                   bytesPerSecond:
                     default: 52428800
-                    description: Maximum bytes per second that each broker sends, and receives, for replicas that are moved
-                      or added. You can change it during a move. It must exceed the rate at which producers write to the moving
-                      partitions, or the move never finishes.
+                    description: Maximum rate at which each broker copies replicas that are moved or added, in bytes per second
+                      in each direction. You can change it during a move. It must exceed the rate at which producers write
+                      to the moving partitions, or the move never finishes.
                     maximum: 1099511627776
                     minimum: 1024
                     type: integer
@@ -2757,8 +2760,9 @@ spec:
                     type: string
                     default: Retain
                   uncleanElection:
-                    description: Confirmations of unclean leader elections. Each entry allows one election, for one partition,
-                      of a leader that is missing acknowledged records. Without an entry, Sluice never starts an unclean election.
+                    description: Confirmations of unclean leader elections. Each entry allows a single election in one partition,
+                      even though the new leader is missing acknowledged records. Without an entry, Sluice never starts an
+                      unclean election.
                     items:
                       description: 'Consent to one election of a leader that lacks records which were acknowledged.  Begin
                         with topic, partition and reason: the condition then says what to set in the other fields.'
@@ -2769,7 +2773,7 @@ spec:
                           minLength: 1
                           type: string
                         partition:
-                          description: The partition, which has no leader.
+                          description: Number of the partition that has no leader.
                           minimum: 0
                           type: integer
                           format: int64
@@ -2812,16 +2816,16 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               deletionPolicy:
-                description: What happens to volumes, credentials and the cluster id when this object is deleted, and to the
-                  volume of a removed broker. If they are retained, a later cluster of the same name reuses them, and has
-                  the same data, cluster id and credentials.
+                description: Whether the volumes, credentials and cluster id are kept when this object is deleted. If they
+                  are kept, a later cluster of the same name reuses them, with all data. The policy also applies to the volume
+                  of a removed broker.
                 enum:
                 - Retain
                 - Delete
                 type: string
                 default: Retain
               replayPolicy:
-                description: Approvals that replays on this cluster require.
+                description: Specifies how many approvals a replay on this cluster needs before it starts.
                 properties:
                   approvals:
                     default: 0
@@ -2832,8 +2836,8 @@ spec:
                     format: int32
                 type: object
               restoreFrom:
-                description: Restores this new cluster from an Archive before anything else uses it. The restore runs only
-                  once for each Kafka cluster, so you can leave the field in the spec.
+                description: Restores data from an Archive into a new cluster, before anything else uses the cluster. The
+                  restore runs only once for each Kafka cluster, so you can leave the field in the spec.
                 properties:
                   archive:
                     description: The Archive that specifies the bucket and the root key.
@@ -2923,8 +2927,8 @@ spec:
                           maxLength: 32
                           type: string
                           description: 'Maximum retention: every record is deleted within this time, including from the brokers''
-                            disks. Kafka deletes whole segments, so records outlast `keep`. Sluice sets `segment.ms` low enough
-                            to meet this limit. Can''t be used with compacted topics.'
+                            disks. Kafka deletes whole segments, so records remain for longer than `keep`. Sluice sets `segment.ms`
+                            low enough to meet this limit. Can''t be used with compacted topics.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                             message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
@@ -2942,8 +2946,9 @@ spec:
                         deletionWindow:
                           maxLength: 32
                           type: string
-                          description: 'Time for which a topic is kept, and can be restored, after its Topic object with `deletionPolicy:
-                            Delete` was deleted. Kafka rejects writes to the topic during this time.'
+                          description: 'How long a topic is kept after you delete a Topic object that has `deletionPolicy:
+                            Delete`. Until then, you can restore the topic. Kafka rejects writes to the topic during this
+                            time.'
                           x-kubernetes-validations:
                           - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                             message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
@@ -3056,7 +3061,7 @@ spec:
                   rule: '!has(self.secretName) || self.url.startsWith(''https://'')'
               keys:
                 description: Enables rotation of the cluster's certificates and CAs without restarts, and rotation and revocation
-                  of Users' credentials. With `{}`, all of these are available on request. Adding the field to a running cluster
+                  of Users' credentials. Set it to `{}` to rotate and revoke on request. Adding the field to a running cluster
                   restarts each node twice. For an external cluster, only `keys.users` can be set.
                 properties:
                   certificateLifetime:
@@ -3272,8 +3277,7 @@ spec:
                       certificateLifetime:
                         maxLength: 32
                         type: string
-                        description: 'Age at which a client certificate is replaced, such as `30d`. Default: two thirds of
-                          a year.'
+                        description: 'Age at which a client certificate is replaced, such as `30d`. Default: about eight months.'
                         x-kubernetes-validations:
                         - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                           message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units
@@ -3302,7 +3306,7 @@ spec:
                             in days: 183d for six months'
                       inMaintenanceWindows:
                         type: boolean
-                        description: 'Whether rotations that are due because of a lifetime wait for one of the cluster''s
+                        description: 'If true, credentials that reach their lifetime are rotated in one of the cluster''s
                           `maintenanceWindows`. Default: false.'
                     type: object
                     x-kubernetes-validations:
@@ -3323,8 +3327,8 @@ spec:
                         * 86400000 : 0) + duration(self.passwordLifetime.substring((self.passwordLifetime.contains(''d'')
                         ? self.passwordLifetime.indexOf(''d'') : (self.passwordLifetime.contains(''w'') ? self.passwordLifetime.indexOf(''w'')
                         : self.passwordLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                    - message: certificateLifetime has to be between 10m and 240d, because certificates are renewed after
-                        two thirds of a year at the latest
+                    - message: certificateLifetime has to be between 10m and 240d, because certificates are valid for a year
+                        and are always renewed after eight months
                       rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (((self.certificateLifetime.contains(''y'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''y'')))
                         * 31536000000 : 0) + (self.certificateLifetime.contains(''w'') ? int(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''y'')
@@ -3341,8 +3345,8 @@ spec:
                         * 86400000 : 0) + duration(self.certificateLifetime.substring((self.certificateLifetime.contains(''d'')
                         ? self.certificateLifetime.indexOf(''d'') : (self.certificateLifetime.contains(''w'') ? self.certificateLifetime.indexOf(''w'')
                         : self.certificateLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 20736000000)'
-                    - message: unusedFor has to be between 10m and 3650d, because a client is disconnected for a while when
-                        it restarts
+                    - message: unusedFor has to be between 10m and 3650d, because credentials have to remain valid while a
+                        client restarts
                       rule: '!has(self.unusedFor) || !self.unusedFor.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                         || (((self.unusedFor.contains(''y'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''y'')))
                         * 31536000000 : 0) + (self.unusedFor.contains(''w'') ? int(self.unusedFor.substring(self.unusedFor.indexOf(''y'')
@@ -3504,8 +3508,9 @@ spec:
                   set it to `false` first.
                 type: boolean
               tenants:
-                description: Namespaces whose objects may use only Kafka names with certain prefixes. Other allowed namespaces
-                  may use any name that doesn't start with a tenant's prefix. The cluster's own namespace may use all names.
+                description: Tenants are namespaces whose objects may use only Kafka names with certain prefixes. Other allowed
+                  namespaces may use any name that doesn't start with a tenant's prefix. The cluster's own namespace may use
+                  all names.
                 items:
                   description: A namespace, and the names in Kafka that belong to it.
                   properties:
@@ -3673,8 +3678,8 @@ spec:
                 description: Number of brokers.
                 format: int64
               capabilities:
-                description: 'For an external cluster: which features of Sluice work with the cluster, and what the other
-                  features would need. `kubectl sluice doctor` prints this list.'
+                description: Lists which of Sluice's features work with an external cluster, and what is missing for those
+                  that don't. `kubectl sluice doctor` prints this list.
                 items:
                   description: Whether a feature of Sluice works with this Kafka.
                   properties:
@@ -3762,8 +3767,8 @@ spec:
                   type: object
                 type: array
               storage:
-                description: Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when the
-                  disk has enough free space again.
+                description: Usage of the brokers' disks. Sluice updates this field when a disk becomes nearly full, and when
+                  the disk has enough free space again.
                 items:
                   description: A broker's disk when `room` last changed, or its size.
                   properties:
@@ -3818,7 +3823,7 @@ spec:
                       type: string
                       description: Size of the records in these folders.
                     message:
-                      description: Why the folders still exist, or why Sluice can't see them.
+                      description: Why the stray folders haven't been deleted, or why Sluice can't check the disk for them.
                       type: string
                   required:
                   - broker
@@ -3851,7 +3856,7 @@ spec:
                       description: Reason that was given for allowing the election.
                       type: string
                     abandoned:
-                      description: Brokers whose return Sluice didn't wait for.
+                      description: Unavailable brokers that Sluice didn't wait for.
                       items:
                         type: integer
                         format: int64
@@ -3883,11 +3888,11 @@ spec:
                 type: array
               caSecretName:
                 type: string
-                description: Secret whose `ca.crt` clients trust.
+                description: Secret with the CA certificate (`ca.crt`) that clients must trust.
               logins:
                 type: boolean
-                description: True once all nodes support logins (several names and credentials for one User), so that Users'
-                  credentials can be rotated and revoked (`spec.keys`). It never becomes false again.
+                description: True once all nodes support several sets of credentials (logins) for one User. Rotating and revoking
+                  credentials (`spec.keys`) requires this support. Once true, the field remains true.
               keys:
                 description: Ages of the cluster's certificates and CAs, and the progress of their rotation (`spec.keys`).
                 properties:
@@ -3917,7 +3922,7 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a previous CA.
+                        description: Nodes accept certificates from a previous CA until this time at the latest.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
@@ -3928,7 +3933,7 @@ spec:
                           as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice rejected the request in `request`.
+                        description: Why Sluice rejected the replacement request that the `request` field shows.
                     type: object
                   ca:
                     description: The CA that signs the listeners' certificates, and that clients trust.
@@ -3956,7 +3961,7 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a previous CA.
+                        description: Nodes accept certificates from a previous CA until this time at the latest.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
@@ -3967,7 +3972,7 @@ spec:
                           as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice rejected the request in `request`.
+                        description: Why Sluice rejected the replacement request that the `request` field shows.
                     type: object
                   clientsCa:
                     description: The CA that signs Users' certificates.
@@ -3995,7 +4000,7 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a previous CA.
+                        description: Nodes accept certificates from a previous CA until this time at the latest.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
@@ -4006,10 +4011,10 @@ spec:
                           as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice rejected the request in `request`.
+                        description: Why Sluice rejected the replacement request that the `request` field shows.
                     type: object
                   quorumCa:
-                    description: The CA of connections to the controllers.
+                    description: The CA that secures connections to the controllers.
                     properties:
                       since:
                         format: date-time
@@ -4034,7 +4039,7 @@ spec:
                       formerTrustedUntil:
                         format: date-time
                         type: string
-                        description: Latest time until which nodes accept certificates from a previous CA.
+                        description: Nodes accept certificates from a previous CA until this time at the latest.
                       rotations:
                         type: integer
                         description: Number of replacements of the CA or certificate that the audit log has recorded.
@@ -4045,11 +4050,11 @@ spec:
                           as `sluice.dev/rotate-ca`.'
                       refused:
                         type: string
-                        description: Why Sluice rejected the request in `request`.
+                        description: Why Sluice rejected the replacement request that the `request` field shows.
                     type: object
                 type: object
               restore:
-                description: The restore from an archive (`spec.restoreFrom`).
+                description: Status of the restore from an archive (`spec.restoreFrom`).
                 properties:
                   phase:
                     description: '`Pending`: nothing has been written yet, and `message` explains why. `Abandoned`: `spec.restoreFrom`
@@ -4079,7 +4084,7 @@ spec:
                     format: int64
                   newestCommit:
                     type: integer
-                    description: Number of the commit with the newest restore point when the plan was made.
+                    description: Number of the archive commit that contained the newest restore point at planning time.
                     format: int64
                   pointTime:
                     type: string
@@ -4088,7 +4093,7 @@ spec:
                     type: string
                     description: Hash of the plan, which approvals refer to.
                   approval:
-                    description: The approvals that let the restore begin.
+                    description: The approvals that allowed the restore to start.
                     properties:
                       planHash:
                         description: Hash of the plan that was approved.
@@ -4103,7 +4108,7 @@ spec:
                           description: A user who approved a plan.
                           properties:
                             user:
-                              description: Name of the user, as the API server authenticated them.
+                              description: User name, as authenticated by the Kubernetes API server.
                               type: string
                             at:
                               description: Time of the request, according to the clock of the operator that admitted it.
@@ -4117,7 +4122,7 @@ spec:
                         description: The break-glass override, if someone started the replay without its required approvals.
                         properties:
                           user:
-                            description: Name of the user, as the API server authenticated them.
+                            description: User name, as authenticated by the Kubernetes API server.
                             type: string
                           reason:
                             description: Reason that the user gave.
@@ -4144,7 +4149,7 @@ spec:
                     format: int64
                   percent:
                     type: integer
-                    description: Share of the planned offsets that is restored.
+                    description: Percentage of the planned offsets restored so far.
                     format: int64
                   records:
                     type: integer
@@ -4156,7 +4161,7 @@ spec:
                     format: int64
                   totalBytes:
                     type: integer
-                    description: Expected bytes of all topics in the plan, for one replica of each partition.
+                    description: Expected size of all planned topics in bytes, counting one replica of each partition.
                     format: int64
                   largestTopics:
                     items:
@@ -4166,7 +4171,7 @@ spec:
                           description: Name of the topic.
                           type: string
                         bytes:
-                          description: Expected bytes of the restored topic, for one replica of each partition.
+                          description: Expected size of the restored topic in bytes, counting one replica of each partition.
                           type: integer
                           format: int64
                         estimated:
@@ -4211,7 +4216,7 @@ spec:
                 - phase
                 type: object
               upgrade:
-                description: The latest upgrade.
+                description: Status of the latest upgrade.
                 properties:
                   phase:
                     description: '`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn''t retried until the spec changes),
@@ -4240,7 +4245,7 @@ spec:
                     default: Spec
                   atOnce:
                     default: false
-                    description: Whether a restart without waiting for a maintenance window was requested.
+                    description: True if you requested that nodes restart without waiting for a maintenance window.
                     type: boolean
                   fromVersion:
                     type: string
@@ -4281,8 +4286,8 @@ spec:
                           description: When the node started crashing, or failing to pull its image. Not set otherwise.
                         behindSince:
                           type: string
-                          description: Since when the node has been ready, but has made no progress in catching up with the
-                            other nodes. Not set once it has caught up.
+                          description: Start of the period in which the node, although ready, has made no progress in catching
+                            up with the other nodes. Not set once it has caught up.
                         caughtUp:
                           type: boolean
                           description: Whether the node has caught up with the other nodes since it was upgraded.
@@ -4312,11 +4317,11 @@ spec:
                     type: array
                   soaked:
                     default: 0
-                    description: Number of nodes that were upgraded when the latest soak ended successfully.
+                    description: Number of upgraded nodes at the end of the last successful observation period (soak).
                     type: integer
                     format: int64
                   baseline:
-                    description: Latency and load of the nodes without the upgrade, if they were measured.
+                    description: Latency and load measured on nodes that weren't upgraded yet, if available.
                     properties:
                       latencyMillis:
                         additionalProperties:

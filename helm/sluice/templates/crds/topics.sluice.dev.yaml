@@ -84,7 +84,8 @@ spec:
                 format: int32
               allowPartitionIncrease:
                 default: false
-                description: Allows every increase of `partitions`, including an accidental increase. Prefer `allowPartitions`.
+                description: Allows any increase of `partitions` without further confirmation, even an accidental one. Prefer
+                  `allowPartitions`.
                 type: boolean
               replicas:
                 maximum: 32767
@@ -124,7 +125,7 @@ spec:
                     type: string
                   untilConsumedBy:
                     description: Keeps records beyond `keep` of the class, until the listed consumer groups have committed
-                      them.
+                      offsets past them.
                     properties:
                       groups:
                         description: Ids of the consumer groups in Kafka. If a group has no committed offset in a partition,
@@ -167,7 +168,7 @@ spec:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: Confirms values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete
+                description: Confirms a change of `retention.ms`, `retention.bytes` or `cleanup.policy` that makes Kafka delete
                   records immediately and permanently. Repeat the key and its new value here. Required only if the topic was
                   ever written to. The confirmation applies to exactly these values. With `retention.untilConsumedBy`, the
                   keys `keep`, `groups` and `whileDiskBelow` may also need confirmation, and the Topic's condition shows what
@@ -190,9 +191,9 @@ spec:
               deletionWindow:
                 maxLength: 32
                 type: string
-                description: 'With `deletionPolicy: Delete`, the time for which the topic is kept, and can be restored, after
-                  this object was deleted, such as `7d`. If the retention class also sets a deletion window, the longer window
-                  applies.'
+                description: 'With `deletionPolicy: Delete`, how long the topic is kept after you delete this object, such
+                  as `7d`. Until then, you can restore the topic. If the retention class also sets a deletion window, the
+                  longer window applies.'
                 x-kubernetes-validations:
                 - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                   message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are y (365
@@ -202,9 +203,9 @@ spec:
                 maxLength: 30
                 minLength: 1
                 type: string
-                description: Confirms that Sluice may remove data of a topic that it didn't create for this object (see `status.origin`).
-                  Set it to the topic's id (`status.topicId`). Sluice may then lower the number of replicas, and deletes the
-                  topic with the object if `deletionPolicy` is `Delete`.
+                description: Allows Sluice to remove the topic's data even though Sluice didn't create the topic for this
+                  object (see `status.origin`). Set it to the topic's id (`status.topicId`). Sluice may then lower the number
+                  of replicas, and deletes the topic with the object if `deletionPolicy` is `Delete`.
               schema:
                 description: Schema of the topic's values. Replays with `spec.validation` validate values against it. It isn't
                   enforced for the topic's own clients.
@@ -243,7 +244,7 @@ spec:
                     description: 'For Protobuf, the full name of the values'' message type, such as `shop.Order`. Default:
                       the first message of `definition`.'
                   framing:
-                    description: 'Set it to `Confluent` if each record identifies its schema in the way of Confluent''s serializers:
+                    description: 'Set it to `Confluent` if each record identifies its schema as Confluent''s serializers do:
                       in the header `__value_schema_id`, or with a zero byte and a four-byte id before the value.'
                     enum: &id001
                     - None
@@ -297,12 +298,12 @@ spec:
                           maximum: 2147483647
                           minimum: 0
                           type: integer
-                          description: The schema id that precedes values of this version.
+                          description: The schema id at the start of each value written with this version.
                           format: int32
                         guid:
                           maxLength: 36
                           type: string
-                          description: The GUID in the header of records of this version.
+                          description: The GUID in the header of each record written with this version.
                           x-kubernetes-validations:
                           - rule: self.matches('^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$')
                             message: a schema's GUID is written in lower case and with hyphens, such as 0f8fad5b-d9cb-469f-a165-70867728950e
@@ -363,7 +364,8 @@ spec:
                 - format
                 type: object
                 x-kubernetes-validations:
-                - message: 'schema.schemaId needs framing: Confluent, because other values have no schema id'
+                - message: 'schema.schemaId needs framing: Confluent, because values without that framing carry no schema
+                    id'
                   rule: '!has(self.schemaId) || self.framing == ''Confluent'''
                 - message: 'without a schema id, Sluice can''t determine which version a record was written with: set framing:
                     Confluent (for an id before the value or in a header), or remove registry, schemaGuid and versions'
@@ -387,10 +389,10 @@ spec:
                 - message: 'against: Retained finds versions in the log by their ids: set framing: Confluent, or against:
                     All'
                   rule: '!has(self.against) || self.against != ''Retained'' || self.framing == ''Confluent'''
-                - message: 'message is for format Protobuf: remove it'
+                - message: 'message applies only to format Protobuf: remove it'
                   rule: self.format == 'Protobuf' || !(has(self.message) || (has(self.versions) && self.versions.exists(v,
                     has(v.message))))
-                - message: 'schema.checkFormats is for format JSONSchema: remove it'
+                - message: 'schema.checkFormats applies only to format JSONSchema: remove it'
                   rule: '!has(self.checkFormats) || self.format == ''JSONSchema'''
               delivery:
                 description: The topic's delivery guarantee. `AtLeastOnce` requires idempotent producers, and replication
@@ -450,8 +452,8 @@ spec:
                 name'
               rule: '!has(self.topicName) || (!self.topicName.startsWith(''__'') && !self.topicName.startsWith(''sluice-''))'
             - fieldPath: .config
-              message: 'config min.insync.replicas is above replicas (default: 3), so that many replicas can never be in sync.
-                Kafka 4 uses the smaller number, and older versions reject writes with acks=all. Lower min.insync.replicas,
+              message: 'config min.insync.replicas is above replicas (default: 3), so the topic can never have enough in-sync
+                replicas. Kafka 4 uses the smaller number, and older versions reject writes with acks=all. Lower min.insync.replicas,
                 or raise replicas'
               rule: '!has(self.config) || !(''min.insync.replicas'' in self.config) || (type(self.config[''min.insync.replicas''])
                 == string && !self.config[''min.insync.replicas''].matches(''^[0-9]{1,5}([.]0)?$'')) || int(double(self.config[''min.insync.replicas'']))
@@ -539,7 +541,7 @@ spec:
                 properties:
                   version:
                     type: integer
-                    description: Version number in the subject, or index in `spec.schema.versions`, from 1.
+                    description: Version number in the subject, or position in `spec.schema.versions`, starting at 1.
                     format: int64
                   id:
                     type: integer
@@ -553,8 +555,8 @@ spec:
                     description: Hash of the definition and its imports.
                   structureHash:
                     type: string
-                    description: 'Without a registry: hash of the definition and its imports without their comments and documentation,
-                      which may change while the id stays.'
+                    description: Hash of the definition and its imports, ignoring comments and documentation, which you can
+                      edit without a new id. Set only if no registry is used.
                   subject:
                     type: string
                     description: Subject in the cluster's registry.
@@ -571,7 +573,7 @@ spec:
                       properties:
                         version:
                           type: integer
-                          description: Version number in the subject, or index in `spec.schema.versions`, from 1.
+                          description: Version number in the subject, or position in `spec.schema.versions`, starting at 1.
                           format: int64
                         id:
                           type: integer
@@ -585,12 +587,13 @@ spec:
                           description: Hash of the definition and its imports.
                         structureHash:
                           type: string
-                          description: 'Without a registry: hash of the definition and its imports without their comments
-                            and documentation, which may change while the id stays.'
+                          description: Hash of the definition and its imports, ignoring comments and documentation, which
+                            you can edit without a new id. Set only if no registry is used.
                       type: object
                     type: array
                   accepted:
-                    description: 'Without `versions` and `registry`: the accepted definition, with which the next one is compared.'
+                    description: 'Without `versions` and `registry`: the last accepted definition. Sluice compares a changed
+                      definition with it.'
                     properties:
                       definition:
                         description: The schema of this version.
@@ -721,8 +724,8 @@ spec:
                               type: integer
                               format: int64
                             example:
-                              description: One of the producer's records. If any record is in the wrong partition, this is
-                                such a record.
+                              description: An example record from this producer. A record in the wrong partition is chosen
+                                if there is one.
                               properties:
                                 partition:
                                   description: Partition.
@@ -756,7 +759,7 @@ spec:
                         type: array
                       otherWriters:
                         default: 0
-                        description: Minimum number of producers that aren't listed.
+                        description: At least this many other producers were found but aren't listed.
                         type: integer
                         format: int64
                       keys:
@@ -766,8 +769,8 @@ spec:
                         format: int64
                       oneKeyIn:
                         default: 1
-                        description: 1 if all keys were compared. Beyond 1,000,000 keys, Sluice compares only one key in 2,
-                          4, 8 and so on.
+                        description: 'Sampling interval: 1 means that all keys were compared. Above 1,000,000 keys, Sluice
+                          compares only every 2nd, 4th or 8th key, and so on.'
                         type: integer
                         format: int64
                       splitKeys:
@@ -776,12 +779,12 @@ spec:
                         type: integer
                         format: int64
                       splitExamples:
-                        description: Some of these keys.
+                        description: Examples of keys that are in several partitions.
                         items:
                           description: A key with records in two partitions.
                           properties:
                             first:
-                              description: One record of the key.
+                              description: An example record with the key.
                               properties:
                                 partition:
                                   description: Partition.
@@ -794,7 +797,7 @@ spec:
                               required: *id002
                               type: object
                             second:
-                              description: A record of the same key in another partition.
+                              description: A record with the same key in another partition.
                               properties:
                                 partition:
                                   description: Partition.
@@ -881,8 +884,8 @@ spec:
                     additionalProperties:
                       type: string
                     type: object
-                    description: Confirmations of a shorter retention, in the Topic and in the class, that were set when the
-                      class was last applied. They don't apply to later changes, unless you remove them and set them again.
+                    description: The confirmations of a shorter retention that the Topic and the class contained when Sluice
+                      last applied the class. They don't apply to later changes, unless you remove them and set them again.
                 required:
                 - class
                 - keep
@@ -955,7 +958,7 @@ spec:
                     description: Records that were deleted before they were consumed.
                     properties:
                       at:
-                        description: When Sluice last found such records.
+                        description: When Sluice last found affected records.
                         format: date-time
                         type: string
                       records:
@@ -975,7 +978,7 @@ spec:
                     description: Records whose timestamps are so old that Kafka may delete them before `atLeast` has passed.
                     properties:
                       at:
-                        description: When Sluice last found such records.
+                        description: When Sluice last found affected records.
                         format: date-time
                         type: string
                       records:
@@ -995,7 +998,7 @@ spec:
                 type: object
               deletionWindow:
                 type: string
-                description: Time for which the topic is kept, and can be restored, if this object is deleted.
+                description: How long the topic can still be restored if this object is deleted.
               deletion:
                 description: The last request to delete this object, for the audit log.
                 properties:
@@ -1020,7 +1023,7 @@ spec:
                       description: Name of the class.
                       type: string
                     atLeast:
-                      description: '`atLeast` of the class.'
+                      description: Minimum retention (`atLeast`) of the class.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1029,7 +1032,7 @@ spec:
                           y (365 days), w, d, h, m (minutes), s and ms, and y, w and d need whole numbers. Write months in
                           days: 183d for six months'
                     keep:
-                      description: '`keep` of the class.'
+                      description: Retention time (`keep`) of the class.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:

@@ -101,8 +101,8 @@ spec:
               serviceAccountName:
                 maxLength: 253
                 type: string
-                description: 'With `authentication: ServiceAccount`: the ServiceAccount in this namespace whose tokens log
-                  in as this user.'
+                description: 'With `authentication: ServiceAccount`: clients log in as this user with a token of this ServiceAccount,
+                  which is in the same namespace.'
                 x-kubernetes-validations:
                 - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                   message: serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without
@@ -110,8 +110,8 @@ spec:
               subject:
                 maxLength: 255
                 type: string
-                description: 'With `authentication: OIDC`: tokens with exactly this value in the listener''s `subjectClaim`
-                  log in as this user.'
+                description: 'With `authentication: OIDC`: a client logs in as this user if its token has exactly this value
+                  in the claim set by the listener''s `subjectClaim`.'
                 x-kubernetes-validations:
                 - rule: self.matches('^[^\\x00-\\x20]([^\\x00-\\x1f]*[^\\x00-\\x20])?$')
                   message: subject has to be a single line, without leading or trailing spaces
@@ -225,7 +225,7 @@ spec:
                   requestPercentage:
                     minimum: 1
                     type: integer
-                    description: Share of a broker's request threads, as a percentage of one thread.
+                    description: Request processing time that the user may use on each broker, as a percentage of one thread.
                     format: int64
                 type: object
               backpressure:
@@ -263,7 +263,7 @@ spec:
                   certificateLifetime:
                     maxLength: 32
                     type: string
-                    description: 'Age at which a client certificate is replaced, such as `30d`. Default: two thirds of a year.'
+                    description: 'Age at which a client certificate is replaced, such as `30d`. Default: about eight months.'
                     x-kubernetes-validations:
                     - rule: self.matches('^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$')
                       message: 'a duration must consist of numbers with units, such as 7d, 1d12h, 2w or 7y. The units are
@@ -292,7 +292,7 @@ spec:
                         183d for six months'
                   inMaintenanceWindows:
                     type: boolean
-                    description: 'Whether rotations that are due because of a lifetime wait for one of the cluster''s `maintenanceWindows`.
+                    description: 'If true, credentials that reach their lifetime are rotated in one of the cluster''s `maintenanceWindows`.
                       Default: false.'
                 type: object
                 x-kubernetes-validations:
@@ -313,8 +313,8 @@ spec:
                     duration(self.passwordLifetime.substring((self.passwordLifetime.contains(''d'') ? self.passwordLifetime.indexOf(''d'')
                     : (self.passwordLifetime.contains(''w'') ? self.passwordLifetime.indexOf(''w'') : self.passwordLifetime.indexOf(''y'')))
                     + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: certificateLifetime has to be between 10m and 240d, because certificates are renewed after two
-                    thirds of a year at the latest
+                - message: certificateLifetime has to be between 10m and 240d, because certificates are valid for a year and
+                    are always renewed after eight months
                   rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.certificateLifetime.contains(''y'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''y'')))
                     * 31536000000 : 0) + (self.certificateLifetime.contains(''w'') ? int(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''y'')
@@ -331,7 +331,7 @@ spec:
                     * 86400000 : 0) + duration(self.certificateLifetime.substring((self.certificateLifetime.contains(''d'')
                     ? self.certificateLifetime.indexOf(''d'') : (self.certificateLifetime.contains(''w'') ? self.certificateLifetime.indexOf(''w'')
                     : self.certificateLifetime.indexOf(''y''))) + 1) + ''0s'').getMilliseconds()) <= 20736000000)'
-                - message: unusedFor has to be between 10m and 3650d, because a client is disconnected for a while when it
+                - message: unusedFor has to be between 10m and 3650d, because credentials have to remain valid while a client
                     restarts
                   rule: '!has(self.unusedFor) || !self.unusedFor.matches(''^(([0-9]{1,7}d|([0-9]+(\\.[0-9]+)?(h|m|s|ms)))([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]{1,4}y([0-9]{1,3}w)?|[0-9]{1,5}w)([0-9]{1,4}d)?([0-9]{1,4}h)?)$'')
                     || (((self.unusedFor.contains(''y'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''y'')))
@@ -581,8 +581,8 @@ spec:
                     description: Value of `sluice.dev/revoke` when Sluice began to create the login.
                   othersEnded:
                     type: boolean
-                    description: True if every serving broker has confirmed a revocation, while the User is paused or can't
-                      be applied.
+                    description: True if all serving brokers have confirmed a revocation. Set only while the User is paused
+                      or can't be applied.
                 required:
                 - name
                 - cause
@@ -606,7 +606,7 @@ spec:
                     lastUsed:
                       format: date-time
                       type: string
-                      description: Last minute in which a connection with this login was seen.
+                      description: When a connection with this login was last seen, to the minute.
                     lastClient:
                       type: string
                       description: Address of the client that was last connected with this login.
@@ -618,7 +618,7 @@ spec:
                             description: The client's address, as brokers see it.
                             type: string
                           lastUsed:
-                            description: Last minute in which the client was connected with this login.
+                            description: When the client was last connected with this login, to the minute.
                             format: date-time
                             type: string
                         required:
@@ -668,7 +668,7 @@ spec:
                   type: object
                 type: array
               tokens:
-                description: The tokens that log in as this user.
+                description: The tokens with which clients can log in as this user.
                 properties:
                   subject:
                     description: Subject of the tokens.
@@ -744,7 +744,7 @@ spec:
                       format: int64
                     updatedPods:
                       type: integer
-                      description: Pods that the rollout has replaced.
+                      description: Number of pods that the rollout has replaced.
                       format: int64
                     progressAt:
                       format: date-time
@@ -767,7 +767,8 @@ spec:
                 description: Last value of the annotation `sluice.dev/revoke` that Sluice has carried out on every broker
                   that is available.
               revokedPasswords:
-                description: Slow, salted and shortened hashes of revoked passwords. Sluice refuses these passwords in `spec.passwordSecretRef`.
+                description: Truncated hashes of revoked passwords, made with a slow, salted hash function. Sluice refuses
+                  these passwords in `spec.passwordSecretRef`.
                 items:
                   type: string
                 type: array
@@ -775,8 +776,8 @@ spec:
                 additionalProperties:
                   type: string
                 type: object
-                description: Rotation and revocation requests (annotations) that were made while they weren't possible, for
-                  example without `spec.keys` in the cluster. Sluice never carries out these requests.
+                description: Rotation and revocation requests (annotations) that Sluice couldn't carry out when they were
+                  made, for example because the cluster had no `spec.keys`. They aren't carried out later.
               secretRepairs:
                 type: integer
                 description: Number of consecutive rotations that were needed because something else had changed or deleted
