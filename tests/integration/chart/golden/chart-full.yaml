@@ -2094,9 +2094,9 @@ spec:
           condition for the cause.
         runbook_url: https://docs.example/runbooks/SluiceArchiveLocksBehind.md
     - alert: SluiceReplayFailed
-      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"\
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\
-        , reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"}[30m] offset 1h\n  ) == 0\n)\n"
+        , reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"}[30m] offset 1h\n  ) == 0\n)\n"
       labels:
         severity: warning
       annotations:
