@@ -252,7 +252,7 @@ SUITES: Final = (
         tests=(*_integration("contracts/"), *_scenarios("test_contracts.py")),
         sources=(
             *_package("*schema*", "*delivery*", "*partitioner*", "*/topic/verif*"),
-            *_package("kafka/registry_pace.py", "cli/check.py", "cli/kubectl_[dsy]*", "*/manifest_*"),
+            *_package("kafka/schema_registry_rate_limit.py", "cli/check.py", "cli/kubectl_[dsy]*", "*/manifest_*"),
             "*/support/schema_registry.py",
         ),
     ),

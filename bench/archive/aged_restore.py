@@ -22,7 +22,7 @@ from sluice.archive.chain import FAN_OUT
 from sluice.archive.packs import PackBuilder
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import open_store, read_clock_ms
-from sluice.journal.positions import commit_positions
+from sluice.journal.replay_positions import commit_positions
 from sluice.kafka.errors import check_error_code
 from sluice.kafka.wire.connection import REQUEST_SECONDS
 from sluice.kafka.wire.fetch_produce import (
@@ -35,7 +35,7 @@ from sluice.kafka.wire.fetch_produce import (
 from sluice.kafka.wire.single_requests import connect_to_topic
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, PartitionId, RestorePoint, TopicAtPoint
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, kafka_uuid
 from sluice.worker.assignment import Assignment, Slice, TopicRoute
 from tests.simulation.bucket import make_root_key

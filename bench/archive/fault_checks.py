@@ -12,7 +12,7 @@ from e2e.support.checker import differences
 from e2e.support.kafka import Read, read_topic
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, RestorePoint
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.bookmarks import translate_bookmark
+from sluice.plan.replay.position.source_target_offset_mapping import translate_bookmark
 from sluice.plan.replay.progress import CommittedPosition
 
 CommittedReads = Mapping[TopicPartition, Sequence[Read]]

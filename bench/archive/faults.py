@@ -35,7 +35,7 @@ from bench.common import until
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import open_store, read_clock_ms
 from sluice.archive.verify import verify_archive
-from sluice.journal.positions import read_positions
+from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.archive.commits import ArchiveCommit

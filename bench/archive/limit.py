@@ -20,8 +20,8 @@ from sluice.archive.store import BucketAddress, ObjectStore, open_store
 from sluice.kafka.errors import check_error_code
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.connection import Connection
+from sluice.kafka.wire.fetch_loop import fetch_partitions
 from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
-from sluice.kafka.wire.reading import fetch_partitions
 from sluice.plan.kafka_types import kafka_uuid
 
 _FETCH_BYTES: Final = 8 * 1024 * 1024

@@ -26,7 +26,7 @@ from sluice.plan.archive.commits import (
     RestorePoint,
     TopicAtPoint,
 )
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from tests.simulation.bucket import make_root_key
 from tests.support.archives import ArchivedRecord, make_batch
 

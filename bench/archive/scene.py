@@ -23,14 +23,14 @@ from sluice.archive.access import ArchiveAccess
 from sluice.archive.chain import commit_name
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import DAY_MS, BucketAddress, open_store, read_clock_ms
-from sluice.engine.restore.copying import RESTORE_LIMITS
-from sluice.journal.positions import commit_positions
+from sluice.engine.restore.worker_setup import RESTORE_LIMITS
+from sluice.journal.replay_positions import commit_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
-from sluice.plan.replay.position.bookmarks import choose_bookmarks
+from sluice.plan.replay.position.source_target_offset_mapping import choose_bookmarks
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.assignment import ArchiveReading, Assignment, Slice, TopicRoute, WorkerLimits
 from sluice.worker.errors import ExitCode

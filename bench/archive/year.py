@@ -23,15 +23,15 @@ from bench.archive.scene import ArchiveServers
 from bench.simulation.scale import ReplayOperator
 from sluice.archive.chain import FAN_OUT, commit_name, digest_of, summary_name
 from sluice.archive.documents import encode_commit
-from sluice.archive.grants import ArchiveGrant
 from sluice.archive.packs import PackBuilder
+from sluice.archive.replay_read_grants import ArchiveGrant
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import DAY_MS, HOUR_MS, ObjectStore, open_store, read_clock_ms
 from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId, PartitionId, RestorePoint, TopicAtPoint
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from tests.simulation.bucket import make_root_key
 from tests.support.archives import ArchivedRecord, make_batch
 

@@ -18,7 +18,7 @@ from hack.jars import resolved
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.engine.replay.assignment import build_record_rules
-from sluice.plan.replay.planning.conversion import map_versions
+from sluice.plan.replay.planning.schema_conversion import map_versions
 from sluice.schema.schema import Schema, Schemas
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from sluice.worker.pace.rate import Rates

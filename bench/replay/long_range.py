@@ -19,7 +19,7 @@ from bench.replay.listener import Listener
 from bench.replay.measured import Watch
 from bench.replay.replays import planned, running
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
-from sluice.journal.positions import read_positions
+from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.replay.progress import ProgressSample, measure_progress

@@ -18,7 +18,7 @@ from typing import Final
 from bench.replay.inputs import MAX_BATCH
 from bench.replay.listener import Listener
 from bench.replay.measured import Run
-from sluice.journal.positions import commit_positions
+from sluice.journal.replay_positions import commit_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.assignment import Assignment, Slice, TopicRoute

@@ -15,7 +15,7 @@ from sluice.archive.packs import open_chunk
 from sluice.archive.store import ObjectStore
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, GapCause, KeyId, PartitionId
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.archiver.assignment import WriterTopics
 
 ARCHIVE_ID = "a" * 32

@@ -7,15 +7,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from sluice.archive.chain import CommitChain
-from sluice.archive.grants import ArchiveGrant, WantedRanges, build_grant
 from sluice.archive.packs import PackBuilder
+from sluice.archive.replay_read_grants import ArchiveGrant, WantedRanges, build_grant
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import ObjectStore
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.leader_epochs import LeaderEpochs, epoch_of
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, Chunk, Gap, GapCause, PartitionId
 from sluice.plan.kafka_types import TopicPartition
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.source import BatchSource, MissingOffsets, WantedBatches
 from tests.simulation.bucket import make_root_key
 

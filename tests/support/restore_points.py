@@ -11,7 +11,7 @@ from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import ObjectStore
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import KafkaAccess

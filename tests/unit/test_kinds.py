@@ -4,8 +4,8 @@ import pytest
 
 from hack.cache import ROOT
 from sluice.api.objects import KINDS
-from sluice.cli.kubectl_flags import _TYPES
 from sluice.cli.main import app
+from sluice.cli.usage_errors_and_suggestions import _TYPES
 from sluice.manifests import labels
 from sluice.manifests.client_config import USER_LABEL
 

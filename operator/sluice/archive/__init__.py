@@ -9,14 +9,14 @@
 - An *amendment* changes how commits are read, for example by expiring them or by erasing a record key. No object is
   ever modified, so the operator appends amendments to a second chain.
 - A *summary* is an index of many commits, which describes their chunks as *runs* of consecutive offsets (`summaries`).
-- A *base* is a further copy of records that were already archived. `plan.archive.following` explains why bases exist
-  and when they are written.
+- A *base* is a further copy of records that were already archived. `plan.archive.writer_full_copy_decisions` explains
+  why bases exist and when they are written.
 
 Readers start at `repository`, and ask the `catalog` which chunks to read. Because of bases, an offset can be in several
 chunks, and four modules deal with that:
 
-- `copies` chooses the copy to read, which differs between a replay and a restore.
-- `later_bases` finds bases that were written after a restore point, but can still be used for it.
+- `duplicate_copy_choice` chooses the copy to read, which differs between a replay and a restore.
+- `later_full_copies` finds bases that were written after a restore point, but can still be used for it.
 - `needed_commits` keeps old commits from expiring while a restore point has no other copy of their records.
 - `points` reports what a restore point is missing.
 """

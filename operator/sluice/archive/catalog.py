@@ -13,11 +13,11 @@ from sluice.archive.chain import AmendmentChain, CommitChain, find_named_commit,
 from sluice.archive.chunk_walk import ChunkWalk, has_chunk, may_share_chunks
 from sluice.archive.commit_tree import CommitTree, explain_lost_commit
 from sluice.archive.compaction import CompactionHistory
-from sluice.archive.copies import MAX_OFFSET as MAX_OFFSET
-from sluice.archive.copies import PartitionCopies
+from sluice.archive.duplicate_copy_choice import MAX_OFFSET as MAX_OFFSET
+from sluice.archive.duplicate_copy_choice import PartitionCopies
 from sluice.archive.errors import ArchiveError, DamagedArchiveError, NameTakenError
-from sluice.archive.later_bases import LaterBases
-from sluice.archive.listings import ListingReader, ListingWriter
+from sluice.archive.later_full_copies import LaterBases
+from sluice.archive.replacement_chunk_lists import ListingReader, ListingWriter
 from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, cover_commits
 from sluice.plan.archive.amendments import Amendment, Amendments, ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, Chunk, DamagedCopy, Gap, KeyId, PartitionId

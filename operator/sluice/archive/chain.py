@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sluice.archive.documents import decode_amendment, decode_commit, encode_amendment, encode_commit, require_type
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, NameTakenError
-from sluice.archive.left_out_objects import add_ways_out
 from sluice.archive.sealing import RESTORE_OBJECT, SealedObjects, parsing
+from sluice.archive.undecryptable_objects import add_ways_out
 from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.archive.amendments import Amendment, Amendments
 from sluice.plan.archive.commits import ArchiveCommit

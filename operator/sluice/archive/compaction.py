@@ -6,10 +6,10 @@ from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sluice.archive.copies import MAX_OFFSET
+from sluice.archive.duplicate_copy_choice import MAX_OFFSET
 from sluice.archive.summaries import ArchivedTopic, ChunkRun
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
-from sluice.plan.archive.following import find_compacted_topics
+from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics
 
 if TYPE_CHECKING:
     from sluice.archive.catalog import Catalog

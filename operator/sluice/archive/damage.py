@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from sluice.archive.catalog import Catalog
-from sluice.archive.copies import MAX_OFFSET, PartitionCopies, list_ranges
+from sluice.archive.duplicate_copy_choice import MAX_OFFSET, PartitionCopies, list_ranges
 from sluice.plan.archive.commits import Chunk, DamagedCopy, GapCause, PartitionId
 from sluice.plan.archive.offset_ranges import OffsetRange, intersect_ranges, join_ranges, subtract_ranges
 from sluice.plan.archive.repairs import PartitionDamage

@@ -15,7 +15,7 @@ from sluice.archive.batch_deletion import delete_in_batches, list_folder
 from sluice.archive.expired_packs import PackDeletion, delete_expired_packs
 from sluice.archive.store import ObjectStore
 from sluice.plan.archive.expiry import add_days, find_first_needed_day
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 
 if TYPE_CHECKING:
     from sluice.archive.repository import ArchiveRepository

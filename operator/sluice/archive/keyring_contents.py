@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 
 from sluice.archive.root_keys import WrappedKey
 from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.key_destruction import KeyDestruction, KeyLifetime
+from sluice.plan.archive.vault_key_version_schedule import KeyDestruction, KeyLifetime
 
 UNWRITTEN = WrappedKey("", 0, "")
 

@@ -28,11 +28,11 @@ from sluice.archive.errors import (
 )
 from sluice.archive.identity import IDENTITY_NAME, is_unfinished
 from sluice.archive.keyring_contents import Keyring, add_keys, decode_keyring, drop_keys, encode_keyring
-from sluice.archive.left_out_objects import add_ways_out
 from sluice.archive.root_keys import RootKey, WrappedKey, decrypt_text, encrypt_to_text
 from sluice.archive.store import DAY_MS, ObjectStore, read_clock_ms
+from sluice.archive.undecryptable_objects import add_ways_out
 from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.key_destruction import KeyDestruction, KeyLifetime, find_ceiling_deadline
+from sluice.plan.archive.vault_key_version_schedule import KeyDestruction, KeyLifetime, find_ceiling_deadline
 
 INDEX = "index"
 CACHE_MS = 60_000

@@ -7,8 +7,8 @@ from contextlib import suppress
 from typing import Any, Final
 
 from sluice.archive.errors import BucketRefusedError, DamagedArchiveError, ForeignBucketError, NameTakenError
+from sluice.archive.reencryption import remove_erased_records, replace_leaked_keys
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.rewriting import remove_erased_records, replace_leaked_keys
 from sluice.archive.verify import ArchiveVerification, verify_archive
 from sluice.plan.archive.repairs import describe_repairs
 from sluice.plan.text import format_bytes, format_count, join_some

@@ -12,8 +12,8 @@ The daily expiry (`engine.archive.expiry`) calls two functions, and stores the r
   topic expires, and the Archive reports the delay.
 - `find_needed_commits` protects all other unexpired points. It lists the offsets that would be left without an
   undamaged copy, and then walks backwards through the old commits until it has found them all. It gives up on a topic
-  if keeping a commit would break a promise to delete records (`plan.archive.stay_limits`). The oldest points are then
-  incomplete, which `points` reports.
+  if keeping a commit would break a promise to delete records (`plan.archive.retention_beyond_keep`). The oldest points
+  are then incomplete, which `restore_point_assessment` reports.
 
 A topic always keeps all commits from some number on, never single commits.
 """
@@ -26,12 +26,12 @@ from dataclasses import replace
 from typing import Final, NamedTuple
 
 from sluice.archive.catalog import Catalog
-from sluice.archive.copies import MAX_OFFSET, PartitionCopies, list_ranges
+from sluice.archive.duplicate_copy_choice import MAX_OFFSET, PartitionCopies, list_ranges
 from sluice.archive.summaries import CommitSummary, PartitionSummary, cover_commits, summarize_commit
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import ArchiveCommit, DamagedCopy, PartitionId, count_covered
 from sluice.plan.archive.offset_ranges import OffsetRange, intersect_ranges, subtract_ranges
-from sluice.plan.archive.stay_limits import CopyAge, StayLimits
+from sluice.plan.archive.retention_beyond_keep import CopyAge, StayLimits
 
 _LONGEST_BLOCK_MS: Final = 12 * 3_600_000
 """A block of commits that spans at most this time is kept as a whole, even if only a part of it is needed.

@@ -4,7 +4,7 @@ The status and the manual use two terms for the quality of a restore point:
 
 - It is *whole* if the archive has a readable copy of every offset that Kafka had at the point.
 - It is also *exact* if a restore gives the same keys and values as Kafka had. A whole point can be inexact only in a
-  compacted topic, if some offsets have to be read from a copy of another time (see `later_bases`).
+  compacted topic, if some offsets have to be read from a copy of another time (see `later_full_copies`).
 
 A point isn't whole if copies have expired (see `needed_commits`) or are damaged.
 
@@ -23,8 +23,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from sluice.archive.catalog import Catalog
-from sluice.archive.copies import PartitionCopies, list_ranges
 from sluice.archive.damage import assess_damage
+from sluice.archive.duplicate_copy_choice import PartitionCopies, list_ranges
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, TopicAtPoint
 from sluice.plan.archive.offset_ranges import OffsetRange, subtract_ranges

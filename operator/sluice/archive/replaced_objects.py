@@ -18,9 +18,7 @@ from sluice.archive.errors import ArchiveKeyError, BucketRefusedError, DamagedAr
 from sluice.archive.sealing import parsing
 from sluice.archive.summaries import CommitSummary, cover_commits
 from sluice.concurrent_tasks import run_concurrently
-from sluice.plan.archive.amendments import Amendments, ReplacedKey
-from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.forgetting import (
+from sluice.plan.archive.amendment_compaction import (
     ListedChunks,
     forget_erased_keys,
     has_expired,
@@ -29,6 +27,8 @@ from sluice.plan.archive.forgetting import (
     list_awaited,
     list_last_dropped,
 )
+from sluice.plan.archive.amendments import Amendments, ReplacedKey
+from sluice.plan.archive.commits import KeyId
 
 if TYPE_CHECKING:
     from sluice.archive.repository import ArchiveRepository

@@ -11,11 +11,11 @@ from sluice.archive.erased_keys import remove_erased
 from sluice.archive.errors import ArchiveKeyError, DamagedArchiveError, ForeignBucketError
 from sluice.archive.identity import IDENTITY_NAME, ArchiveIdentity, create_identity, read_identity
 from sluice.archive.keyrings import Keyrings
-from sluice.archive.left_out_objects import describe_left_out, leave_out, select_numbered
 from sluice.archive.packs import describe_chunk, open_chunk
 from sluice.archive.root_keys import RootKey
 from sluice.archive.sealing import SealedObjects
 from sluice.archive.store import ObjectStore, read_clock_ms
+from sluice.archive.undecryptable_objects import describe_left_out, leave_out, select_numbered
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import split_batches

@@ -5,8 +5,8 @@ A summary of level 1 covers 64 commits, one of level 2 covers 64 summaries of le
 (up to 4,160), and two commits.
 
 A summary stays small because it joins consecutive chunks into a `ChunkRun`. A partition that is archived without
-interruption has a single run of first copies, however many commits there are. Readers decide on runs (`copies`), and
-fetch only the commits that contain the chosen chunks.
+interruption has a single run of first copies, however many commits there are. Readers decide on runs
+(`duplicate_copy_choice`), and fetch only the commits that contain the chosen chunks.
 
 Summaries contain nothing that isn't in the commits, so a missing or damaged one is replaced by reading its parts.
 """

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import InvalidSpecError, clusters_of, parse
-from sluice.browse.places import TopicPlace
+from sluice.browse.cluster_and_topic_lookup import TopicPlace
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.archive.selection import may_have_records
+from sluice.plan.archive.topic_selection import may_have_records
 
 
 async def describe_archive(kube: Kube | None, place: TopicPlace | None, since_ms: int | None) -> list[str]:

@@ -11,9 +11,9 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from sluice.api.objects import Body, InvalidSpecError, Key, parse
-from sluice.browse.combined_reader import CombinedReader
 from sluice.browse.listings_groups import read_group_facts, read_group_rows
 from sluice.browse.listings_sources import ListingSources
+from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.errors import KafkaError
@@ -30,10 +30,10 @@ from sluice.plan.browse.topic_views import (
     summarise_schema,
     summarise_topic,
 )
-from sluice.plan.browse.user_rights import DESCRIBE_CLUSTER, KafkaRight
+from sluice.plan.browse.user_acls import DESCRIBE_CLUSTER, KafkaRight
 from sluice.plan.group.members import DEAD
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import desired_acls, principal
+from sluice.plan.user.acl_and_quota_changes import desired_acls, principal
 
 if TYPE_CHECKING:
     from sluice.kube.client import Kube

@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 from typing import Final
 
 from sluice.api.objects import Body
-from sluice.browse.combined_reader import CombinedReader
 from sluice.browse.listings_sources import ListingSources
+from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.admin.client import KafkaAdmin
@@ -26,7 +26,7 @@ from sluice.plan.browse.group_views import (
     name_letter_topic,
     summarise_group,
 )
-from sluice.plan.browse.user_rights import DESCRIBE_CLUSTER, KafkaRight
+from sluice.plan.browse.user_acls import DESCRIBE_CLUSTER, KafkaRight
 from sluice.plan.group.lag import BatchTime
 from sluice.plan.group.members import CLASSIC, CONSUMER, DEAD
 from sluice.plan.kafka_types import SHARE, TopicPartition

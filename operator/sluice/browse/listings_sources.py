@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, ready_condition
-from sluice.browse.combined_reader import CombinedReader
+from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.browse.missing_permission_notes import as_sentence
 from sluice.plan.browse.object_views import SourcedView
-from sluice.plan.browse.rights_notes import as_sentence
-from sluice.plan.browse.user_rights import KafkaRight
+from sluice.plan.browse.user_acls import KafkaRight
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import name_in_kafka

@@ -22,7 +22,7 @@ from sluice.kafka.record_errors import DeniedError, DoubtError
 from sluice.kafka.records.key_partition import hash_key
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.single_requests import produce_batch
-from sluice.plan.browse.key_places import KeyPlacer
+from sluice.plan.browse.produce_partition_choice import KeyPlacer
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputLineError, NewRecord
 from sluice.plan.kafka_types import TopicDescription, TopicPartition

@@ -16,8 +16,8 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.offset_at_time import find_undated_partitions
 from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.kafka.wire.brokers import BrokerConnections
-from sluice.kafka.wire.reading import BatchSampler, offsets_for_time
-from sluice.plan import bounds
+from sluice.kafka.wire.fetch_loop import BatchSampler, offsets_for_time
+from sluice.plan import replay_range_parsing
 from sluice.plan.browse.search_range import ResolvedRange, clamp_span
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
@@ -41,8 +41,8 @@ async def narrow_range(
     kept = {TopicPartition(topic, span.partition): span for span in whole.spans}
     now, highest = now.replace(microsecond=0), max(span.end for span in whole.spans)
     try:
-        first = _parse("--from", typed[0], bounds.EARLIEST, now, highest)
-        last = _parse("--to", typed[1], bounds.LATEST, now, highest)
+        first = _parse("--from", typed[0], replay_range_parsing.EARLIEST, now, highest)
+        last = _parse("--to", typed[1], replay_range_parsing.LATEST, now, highest)
         chosen = Range.model_validate({"from": first, "to": last, "partitions": [place.partition for place in kept]})
     except ValidationError as error:
         raise BrowseError(f"the range is invalid: {'; '.join(problems(error))}") from error
@@ -99,7 +99,7 @@ async def narrow_range(
             gone = f"the beginning of {_name_partitions(deleted)} {DELETED}"
             found = replace(found, expired=True).with_note(f"the range ends before Kafka's first record, and {gone}")
     for flag, text, other in (("--from", typed[0], last), ("--to", typed[1], first)):
-        if bounds.parse_bare_number(text) is not None and ("ago" in other or "time" in other):
+        if replay_range_parsing.parse_bare_number(text) is not None and ("ago" in other or "time" in other):
             found = found.with_note(
                 f"{flag} {text} is treated as an offset, although the other end of the range is a time. If you meant "
                 f"a time in the past, add a unit: {text}h"
@@ -119,22 +119,22 @@ def _name_partitions(places: Iterable[TopicPartition]) -> str:
 
 
 def _parse(flag: str, text: str | None, named: str, now: datetime, highest: int) -> Mapping[str, Any]:
-    number = bounds.parse_bare_number(text)
+    number = replay_range_parsing.parse_bare_number(text)
     if number is not None and number > highest and (time := guess_time(number)) is not None:
         raise ValueError(
             f"{flag} {text} may be an offset or the time {format_rfc3339(time)}: write offset:{text} or time:{text}"
         )
-    return bounds.parse_copy_bound(flag, text or named, named, now)
+    return replay_range_parsing.parse_copy_bound(flag, text or named, named, now)
 
 
 def _freeze(bound: Mapping[str, Any], time: datetime | None) -> str | None:
     """A bound as it is typed, so that it means the same tomorrow; None for the edge of a partition."""
     if "offset" in bound:
-        return f"{bounds.OFFSET if guess_time(bound['offset']) else ''}{bound['offset']}"
+        return f"{replay_range_parsing.OFFSET if guess_time(bound['offset']) else ''}{bound['offset']}"
     if at := bound.get("snapshotAt"):
-        return f"{bounds.SNAPSHOT}{at['group']}@{at['time']}"
+        return f"{replay_range_parsing.SNAPSHOT}{at['group']}@{at['time']}"
     if "snapshot" in bound:
-        return f"{bounds.SNAPSHOT}{bound['snapshot']}"
+        return f"{replay_range_parsing.SNAPSHOT}{bound['snapshot']}"
     return None if time is None else format_rfc3339(time)
 
 

@@ -19,8 +19,15 @@ from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.kafka.records.committed import walk_batches
 from sluice.kafka.records.records import each_record, headers_of, key_and_value
 from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
+from sluice.kafka.wire.fetch_loop import (
+    EARLIEST,
+    LATEST,
+    OFFSET_OUT_OF_RANGE,
+    fetch_partitions,
+    list_offsets,
+    offset_at,
+)
 from sluice.kafka.wire.fetch_produce import WantedPartition
-from sluice.kafka.wire.reading import EARLIEST, LATEST, OFFSET_OUT_OF_RANGE, fetch_partitions, list_offsets, offset_at
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange, clamp_span
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid

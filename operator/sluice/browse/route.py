@@ -28,7 +28,7 @@ async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> 
         NoRouteError: there is no way.
         KafkaError: brokers refuse the credentials.
     """
-    from sluice.browse.route_by_pods import PodRoute
+    from sluice.browse.broker_port_forwarding import PodRoute
 
     route = PodRoute(kube, cluster)
     direct = asyncio.create_task(find_direct_obstacle(settings))

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 
 from sluice.api.choices import Framing
 from sluice.plan.browse.decoding import RecordSchemas
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
+from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema
-from sluice.schema.texts import SchemaVersion
-from sluice.schema.versions import VersionFinder
+from sluice.schema.schema_text_and_versions import SchemaVersion
 
 if TYPE_CHECKING:
     from sluice.api.schema import SchemaStatus, TopicSchema
-    from sluice.browse.access import TopicPlace
+    from sluice.browse.user_secret_access import TopicPlace
     from sluice.kube.client import Kube
 
 
@@ -69,8 +69,8 @@ async def _read_subjects(
 ) -> tuple[list[SchemaVersion], list[SchemaVersion]]:
     """The versions of values and of keys. Raises RegistryError."""
     from sluice.api.base import API_VERSION
-    from sluice.kafka.registry_pace import RegistryPace
     from sluice.kafka.schema_registry import RegistryAccess, RegistryClient, RegistryError, connect_by_http
+    from sluice.kafka.schema_registry_rate_limit import RegistryPace
     from sluice.kube.errors import ForbiddenError
 
     cluster = None

@@ -12,9 +12,9 @@ from sluice.browse.reading import read_batches
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch
+from sluice.kafka.records.byte_prefilter import RecordSieve
 from sluice.kafka.records.compression import inspect_decompressed
 from sluice.kafka.records.records import varint
-from sluice.kafka.records.sieve import RecordSieve
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_progress import SearchProgress
 from sluice.plan.browse.search_range import ResolvedRange
@@ -87,7 +87,7 @@ async def search_topic(
                     if not group:
                         continue
                     if judge is None:
-                        from sluice.browse.search_judge import RecordJudge  # late, since it loads numpy
+                        from sluice.browse.search_record_matching import RecordJudge  # late, since it loads numpy
 
                         judge = RecordJudge(selection, schema, resolved_range, unevaluated)
                     room = None if limit is None else limit - progress.matches

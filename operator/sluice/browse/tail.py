@@ -14,7 +14,7 @@ from sluice.browse.reading import PartitionSpan, ResolvedRange, read_records, re
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import DoubtError, ReplayError
-from sluice.kafka.wire.reading import LATEST, list_offsets
+from sluice.kafka.wire.fetch_loop import LATEST, list_offsets
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.kafka_types import TopicPartition
 

@@ -8,7 +8,7 @@ from contextlib import AsyncExitStack
 from itertools import cycle
 from typing import TYPE_CHECKING, Final
 
-from sluice.browse.combined_reader import CombinedReader
+from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import BrowseError, KafkaSession, is_denied
 from sluice.browse.timeline_marks import MarkSources
 from sluice.kafka.admin.client import KafkaAdmin
@@ -18,10 +18,10 @@ from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.record_times import TimeReader
 from sluice.kafka.time_lookup import EARLIEST, NEWEST
 from sluice.plan.browse import timeline as plan
-from sluice.plan.browse.rights_notes import as_sentence
+from sluice.plan.browse.missing_permission_notes import as_sentence
 from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, TopicTimeline
 from sluice.plan.browse.timeline_marks import MarkPlacer
-from sluice.plan.browse.user_rights import KafkaRight
+from sluice.plan.browse.user_acls import KafkaRight
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DISORDER_MS, RecordTimes, sample_offsets
 from sluice.plan.text import name_items

@@ -8,14 +8,14 @@ from collections.abc import Awaitable
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
 
-from sluice.browse.combined_reader import CombinedReader
+from sluice.browse.multi_user_reader import CombinedReader
 from sluice.browse.session import KafkaSession, is_denied
 from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.errors import KafkaError, ResultsByKey
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.plan.browse.timeline import TimelineMark
 from sluice.plan.browse.timeline_marks import Json, MarkPlacer
-from sluice.plan.browse.user_rights import KafkaRight
+from sluice.plan.browse.user_acls import KafkaRight
 from sluice.plan.group.snapshot import snapshot_cause, snapshot_time
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
 from sluice.plan.text import format_count, name_items

@@ -15,8 +15,8 @@ from sluice.browse.credentials import UserCredentials, read_user_secret
 from sluice.browse.session import NoRouteError, NoUserError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.browse.user_acls import KafkaRight, read_user_acls
 from sluice.plan.browse.user_combination import UserCombination, combine_users
-from sluice.plan.browse.user_rights import KafkaRight, read_user_acls
 
 _SECRETS_AT_ONCE: Final = 10
 _Listener = tuple[str | None, str]

@@ -9,16 +9,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.objects import Key, ready_condition
+from sluice.browse.cluster_and_topic_lookup import describe_similar_topics
 from sluice.browse.credentials import UserCredentials, open_session_as
-from sluice.browse.places import describe_similar_topics
 from sluice.browse.session import BrowseError, KafkaSession, NoUserError
 from sluice.browse.user_directory import UserDirectory, read_user_directory
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kube.client import Kube
-from sluice.plan.browse.rights_notes import recommend_users
+from sluice.plan.browse.missing_permission_notes import recommend_users
+from sluice.plan.browse.user_acls import KafkaRight, UserAcls, read_user_acls
 from sluice.plan.browse.user_choice import KafkaNeed, cover_need, describe_missing_user, rank_users
 from sluice.plan.browse.user_combination import UserCombination, assign_names, combine_users
-from sluice.plan.browse.user_rights import KafkaRight, UserAcls, read_user_acls
 
 DIRECTORY_SECONDS: Final = 30.0
 """Age at which the Users are listed again, so that a live view follows their changes."""

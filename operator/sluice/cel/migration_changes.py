@@ -18,7 +18,7 @@ from typing import Final
 from sluice.cel.expressions import VARIABLES
 from sluice.cel.parser import CelParser
 from sluice.cel.syntax import Syntax
-from sluice.schema.compiled import DIVISION_ADVICE, ChangeVerdict, MigrationChanges, SchemaDifference
+from sluice.schema.format_interface import DIVISION_ADVICE, ChangeVerdict, MigrationChanges, SchemaDifference
 from sluice.schema.value_types import Types, ValueType, is_unknown, unite
 
 _ITEM: Final = "[]"

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from sluice.cel.corrections import TextEdit, TypedPart
+from sluice.cel.expression_fix_suggestions import TextEdit, TypedPart
 from sluice.cel.syntax import Syntax
 from sluice.schema.time_units import NANOS_IN
 

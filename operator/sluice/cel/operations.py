@@ -18,8 +18,8 @@ To add a function, for example ``reverse`` for strings:
    reject a value, raise ValueError. The caller replaces the message, so that no content of a record is revealed.
 2. Add it to `COSTS` if it does more work than copying its first argument.
 3. Add the type of its result to ``_RESULTS`` in `type_rules`. The type check reads the overloads from `FUNCTIONS`.
-4. See `plan.replay.expression_rules`. A new function, like any changed result, changes what an existing expression
-   selects, and a running replay must not switch rules halfway.
+4. See `plan.replay.expression_rules_version`. A new function, like any changed result, changes what an existing
+expression selects, and a running replay must not switch rules halfway.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from zoneinfo import ZoneInfo
 
 from sluice.api.choices import ExpressionProblem
 from sluice.cel.regex import compile_regex
-from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue
+from sluice.schema.format_interface import ROUNDING_ADVICE, ExactValue
 from sluice.schema.tagged_values import PLAIN_TYPES, AvroEnum, ProtobufEnum, untag
 from sluice.schema.time_units import TimeCount
 

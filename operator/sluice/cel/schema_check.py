@@ -23,10 +23,10 @@ from sluice.cel.expressions import VARIABLES
 from sluice.cel.parser import CelParser
 from sluice.cel.type_check import FixedResult, TypeFinding, find_path_types, find_type_mistakes
 from sluice.cel.type_rules import describe_types, drop_rare
+from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 from sluice.schema.value_types import ANY, NULL, Types, find_value_types, unite
-from sluice.schema.versions import VersionFinder
 
 _MOST_FINDINGS: Final = 3
 _MOST_ROUNDS: Final = 4

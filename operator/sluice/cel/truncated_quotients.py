@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from sluice.cel.operations import EXACT_FUNCTIONS, FUNCTIONS, OPERATORS, NotEvaluatedError, Scope
-from sluice.schema.compiled import DIVISION_ADVICE, TruncatedQuotient
+from sluice.schema.format_interface import DIVISION_ADVICE, TruncatedQuotient
 
 
 def _pass_mark(result: Any) -> TruncatedQuotient:

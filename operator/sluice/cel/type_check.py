@@ -27,9 +27,9 @@ from datetime import datetime
 from enum import Enum
 from typing import Final, NamedTuple
 
-from sluice.cel import corrections
+from sluice.cel import expression_fix_suggestions
 from sluice.cel import type_rules as rules
-from sluice.cel.corrections import TextEdit, TypedPart
+from sluice.cel.expression_fix_suggestions import TextEdit, TypedPart
 from sluice.cel.misleading_results import find_doubts
 from sluice.cel.operations import FUNCTIONS, CelOptional
 from sluice.cel.syntax import Syntax
@@ -189,7 +189,7 @@ class _TypeChecker:
         # The schema either rules the name out, or (as JSON Schema often does) allows it without declaring it. A map
         # without any declared fields is meant to have arbitrary keys, and gets no warning.
         if name is not None and fitting and name not in fields and (not found or (fields and is_unknown(found))):
-            edit = corrections.correct_field(key, name, fitting, follows_dot=follows_dot)
+            edit = expression_fix_suggestions.correct_field(key, name, fitting, follows_dot=follows_dot)
             if found:
                 self._doubt(node, f"uses a field that the schema doesn't declare: it has {_list(fields)}", edit)
             else:
@@ -202,7 +202,9 @@ class _TypeChecker:
             elif containers:
                 why += f", and each of its keys is {rules.describe_kinds(_get_key_types(containers[0]))}"
             keys = self._make_part(node, _get_key_types(containers[0])) if containers and not follows_dot else None
-            self._report(node, need, result, why, keys and corrections.correct_comparison(keys, "in", keys, key))
+            self._report(
+                node, need, result, why, keys and expression_fix_suggestions.correct_comparison(keys, "in", keys, key)
+            )
         return found or ANY
 
     def _visit_call(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
@@ -218,7 +220,7 @@ class _TypeChecker:
         types, whole = [argument.types for argument in arguments], self._make_part(node)
         if not rules.may_call(node.name, types):
             why = _describe_operands(*arguments)
-            self._report(node, need, FixedResult.ERROR, why, corrections.correct_call(whole, arguments))
+            self._report(node, need, FixedResult.ERROR, why, expression_fix_suggestions.correct_call(whole, arguments))
         elif node.name in ("timestamp", "duration") and [part.kind for part in node.parts] == ["constant"]:
             self._check_time(whole, node.parts[0].value, need)
         return rules.find_call_result(node.name, types)
@@ -230,7 +232,9 @@ class _TypeChecker:
         except (ValueError, OverflowError):
             form = "2026-11-01T08:00:00Z, with a zone" if call.syntax.name == "timestamp" else "90s or 1h30m"
             why = f"a {call.syntax.name} is written like {form}"
-            self._report(call.syntax, need, FixedResult.ERROR, why, corrections.correct_time(call, str(text)))
+            self._report(
+                call.syntax, need, FixedResult.ERROR, why, expression_fix_suggestions.correct_time(call, str(text))
+            )
 
     def _visit_has(self, node: Syntax, scope: _Scope, need: _Need) -> Types:
         """Check ``has(…)`` or ``!has(…)``. If the schema always sets the field, the user probably meant ``!= null``."""
@@ -309,13 +313,13 @@ class _TypeChecker:
             edit = test if field.syntax[:2] == ("lookup", ".") else None
             self._judge_presence_test(node, need, result, field.text, why, edit)
         else:
-            edit = corrections.correct_comparison(whole, node.name, left, right)
+            edit = expression_fix_suggestions.correct_comparison(whole, node.name, left, right)
             self._report(node, need, result, _describe_operands(left, right), edit)
 
     def _check_order(self, node: Syntax, need: _Need, left: TypedPart, right: TypedPart) -> None:
         if not rules.may_be_ordered(rules.drop_rare(left.types), rules.drop_rare(right.types)):
             why = _describe_operands(left, right)
-            edit = corrections.correct_comparison(self._make_part(node), node.name, left, right)
+            edit = expression_fix_suggestions.correct_comparison(self._make_part(node), node.name, left, right)
             if rules.may_be_ordered(left.types, right.types):
                 self._doubt(node, f"fails for all ordinary records, because {why}", edit)
             else:
@@ -340,11 +344,15 @@ class _TypeChecker:
             for member in among.syntax.parts if item.syntax.kind != "constant" else ():
                 entry = self._make_part(member, rules.make_constant_type(member.value))
                 if member.value is not None and not rules.may_be_equal(item.types, entry.types):
-                    edit = corrections.correct_comparison(whole, "in", item, entry)
+                    edit = expression_fix_suggestions.correct_comparison(whole, "in", item, entry)
                     self._report(member, need, FixedResult.UNMATCHED, _describe_operands(item, entry), edit)
         elif not rules.may_be_equal(item.types, members := _find_members(among.types)):
             each = TypedPart(among.syntax, f"each item of {among.text}", members)
-            edit = corrections.correct_comparison(whole, "in", each, item) if item.syntax.kind == "constant" else None
+            edit = (
+                expression_fix_suggestions.correct_comparison(whole, "in", each, item)
+                if item.syntax.kind == "constant"
+                else None
+            )
             self._report(node, need, FixedResult.FALSE, _describe_operands(each, item), edit)
 
 
@@ -376,7 +384,9 @@ def _describe_operands(*operands: TypedPart) -> str:
     constants = (operand for operand in operands if operand.syntax.kind == "constant" and not operand.kinds & kinds)
     described += (f"{operand.text} is {rules.describe_kinds(operand.types)}" for operand in constants)
     if bytes in kinds:
-        described += filter(None, (corrections.describe_base64(operand.syntax.value) for operand in operands))
+        described += filter(
+            None, (expression_fix_suggestions.describe_base64(operand.syntax.value) for operand in operands)
+        )
     counts_time = {frozenset(operand.kinds - {float}) for operand in varying} == {
         frozenset({int}),
         frozenset({datetime}),

@@ -15,7 +15,7 @@ from itertools import product
 from typing import Any, Final
 
 from sluice.cel.operations import FUNCTIONS, MOST_STEPS, OPERATORS, STEPS_LEFT, CelOptional, NotEvaluatedError
-from sluice.schema.compiled import ExactValue
+from sluice.schema.format_interface import ExactValue
 from sluice.schema.value_types import (
     ANY,
     BOOL,

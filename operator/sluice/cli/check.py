@@ -14,9 +14,9 @@ import typer
 from sluice.api.base import API_VERSION, GROUP
 from sluice.api.objects import KINDS, Body, Key
 from sluice.cli.kubectl_documents import list_items
-from sluice.cli.kubectl_flags import describe_bad_name, fail
 from sluice.cli.manifest_files import DocumentPlace, read_manifests
 from sluice.cli.printing import format_output
+from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail
 from sluice.plan.manifest_check import CheckLevel, ManifestChange, ManifestFinding, store_manifest
 from sluice.plan.manifest_size import warn_of_size
 from sluice.plan.text import format_count

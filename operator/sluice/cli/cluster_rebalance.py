@@ -6,8 +6,8 @@ import typer
 
 from sluice.api.objects import Cluster
 from sluice.api.placement import REBALANCE_ANNOTATION, Transfer
-from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 
 KIND = "MessagingCluster"

@@ -10,10 +10,10 @@ import typer
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.objects import Cluster
 from sluice.api.upgrade import FINALIZE_ANNOTATION, RETRY_ANNOTATION, UpgradePhase
-from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
-from sluice.plan.cluster.upgrade.assignments import is_upgrading
+from sluice.plan.cluster.upgrade.node_revisions import is_upgrading
 
 KIND = "MessagingCluster"
 

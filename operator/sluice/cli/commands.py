@@ -23,7 +23,6 @@ from sluice.cli.browse import (
 from sluice.cli.completion_scripts import completion
 from sluice.cli.dashboard import command as dashboard_command
 from sluice.cli.erasure_key import KeyEncoding, read_given_key
-from sluice.cli.kubectl_flags import PlainCommand, describe_bad_name, fail, read_name
 from sluice.cli.options import (
     ClusterName,
     Context,
@@ -36,6 +35,7 @@ from sluice.cli.options import (
     parse_seconds,
 )
 from sluice.cli.replay import commands as replay_commands
+from sluice.cli.usage_errors_and_suggestions import PlainCommand, describe_bad_name, fail, read_name
 
 UserName = Annotated[str, typer.Argument(metavar="USER", help="Name of the User.")]
 Why = Annotated[str, typer.Option("--reason", help="Reason to record in the audit log.", show_default=False)]
@@ -269,7 +269,7 @@ def release(
     context: Context = None,
 ) -> None:
     """Show what Kafka would delete if a hold were released. With --yes, release the hold."""
-    from sluice.cli.hold import run_release
+    from sluice.cli.hold_list_and_release import run_release
 
     if yes and reason is None:
         fail("a release needs a reason for the audit log: add --reason TEXT", 2)
@@ -280,7 +280,7 @@ def rotate(
     user: UserName, reason: Why = "", timeout: Seconds = 60, namespace: Namespace = None, context: Context = None
 ) -> None:
     """Give a User a new password or certificate. The previous one remains valid until clients stop using it."""
-    from sluice.cli.user_keys import run_new_keys
+    from sluice.cli.user_rotate_and_revoke import run_new_keys
 
     raise typer.Exit(run_new_keys(user, reason, timeout, False, namespace, context))
 
@@ -315,7 +315,7 @@ def rotate_cluster(
 ) -> None:
     """Replace a cluster's certificates or CAs. Only replacing the quorum's CA restarts Kafka nodes."""
     from sluice.api.certificates import Subject
-    from sluice.cli.cluster_keys import run_rotation
+    from sluice.cli.cluster_certificate_rotation import run_rotation
 
     flags = zip(Subject, (certificates, ca, clients_ca, quorum_ca), strict=True)
     subjects = [subject for subject, given in flags if given] or [Subject.CERTIFICATES]
@@ -329,7 +329,7 @@ def revoke(
 
     Credentials that are issued after the revocation work as usual.
     """
-    from sluice.cli.user_keys import run_new_keys
+    from sluice.cli.user_rotate_and_revoke import run_new_keys
 
     raise typer.Exit(run_new_keys(user, reason, timeout, True, namespace, context))
 

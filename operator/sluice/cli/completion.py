@@ -14,7 +14,7 @@ from typing import Any, Final
 import typer
 from typer.core import TyperGroup
 
-from sluice.cli.kubectl_flags import move_kubectl_flags
+from sluice.cli.usage_errors_and_suggestions import move_kubectl_flags
 
 _FILES: Final = ":0"
 _NO_FILES: Final = ":4"

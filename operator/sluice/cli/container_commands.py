@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.kubectl_flags import PlainCommand
+from sluice.cli.usage_errors_and_suggestions import PlainCommand
 
 
 def operator() -> None:

@@ -15,9 +15,9 @@ import typer
 from sluice.api.base import API_VERSION, ConditionType
 from sluice.api.erasure import SECRET_KEY, SECRET_TYPE, ErasurePhase
 from sluice.api.objects import Erasure, find_condition, has_true_condition, parse
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
 from sluice.cli.replay.control import approval_annotation
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.manifests.metadata import metadata

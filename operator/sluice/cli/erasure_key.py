@@ -13,7 +13,7 @@ from typing import Final
 
 import typer
 
-from sluice.cli.kubectl_flags import fail, is_interactive
+from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
 
 _USAGE: Final = 2
 _LINE: Final = re.compile(r"([^\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ufffd]*?)\r?\n")

@@ -79,7 +79,7 @@ def rewind(
     The offsets are moved as soon as the group's consumers have stopped. To restore the previous offsets, run kubectl
     sluice replay undo. Exits with code 0 if the offsets were moved.
     """
-    from sluice.cli.group_replay import fill_in_rewind, run_group_replay
+    from sluice.cli.group_rewind_and_redrive import fill_in_rewind, run_group_replay
     from sluice.cli.replay.create import ReplayFlags
 
     request = ReplayFlags(
@@ -136,7 +136,7 @@ def redrive(
     To send back only some of the dead letters, use kubectl sluice replay create --dead-letters-of. Exits with code 0
     if the dead letters were sent, or if none are waiting.
     """
-    from sluice.cli.group_replay import fill_in_redrive, run_group_replay
+    from sluice.cli.group_rewind_and_redrive import fill_in_redrive, run_group_replay
     from sluice.cli.replay.create import ReplayFlags
 
     request = ReplayFlags(

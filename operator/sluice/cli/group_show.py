@@ -28,14 +28,14 @@ from sluice.browse.session import BrowseError
 from sluice.browse.user_directory import read_user_directory
 from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.kubectl_flags import describe_bad_name, fail, split_namespace
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
 from sluice.cli.printing import format_fields, format_line, format_output, format_table, join_sections
+from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, split_namespace
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.browse.group_views import GroupDetails
-from sluice.plan.browse.safe_text import escape_controls
-from sluice.plan.browse.user_rights import KafkaRight
+from sluice.plan.browse.terminal_escaping import escape_controls
+from sluice.plan.browse.user_acls import KafkaRight
 from sluice.plan.group.error_budget import compute_budget, describe_budget, update_breaches
 from sluice.plan.group.lag import unknown_since
 from sluice.plan.group.start_positions import group_id

@@ -12,9 +12,9 @@ from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, Condition
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, cluster_key, clusters_of
 from sluice.api.reasons import Reason
-from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
 from sluice.cli.printing import format_output, format_table
+from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.group.snapshot import snapshot_cause, snapshot_time

@@ -52,6 +52,6 @@ def list_holds(
     output: Output = None, everywhere: Everywhere = False, namespace: Namespace = None, context: Context = None
 ) -> None:
     """List holds with their topics, state, end date and reason."""
-    from sluice.cli.hold import run_list_holds
+    from sluice.cli.hold_list_and_release import run_list_holds
 
     raise typer.Exit(run_list_holds(everywhere, output.value if output else None, namespace, context))

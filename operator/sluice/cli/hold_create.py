@@ -12,11 +12,11 @@ from pydantic import ValidationError
 from sluice.api.base import API_VERSION, ConditionType, problems
 from sluice.api.objects import RetentionHold, find_condition, has_true_condition
 from sluice.api.retention_hold import RetentionHoldSpec, end_of
-from sluice.browse.access import locate_topic
 from sluice.browse.session import BrowseError
-from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure, suggest_name
+from sluice.browse.user_secret_access import locate_topic
 from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
 from sluice.cli.printing import format_output
+from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, print_failure, suggest_name
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.text import name_items

@@ -11,10 +11,10 @@ import typer
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Cluster
 from sluice.cli.inventory import request_inventory
-from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.manifest_files import read_manifests
 from sluice.cli.printing import format_documents
+from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
 from sluice.plan.importing.from_kafka import Importer

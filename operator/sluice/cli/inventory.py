@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
 from sluice.api.objects import Cluster, find_condition
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, new_request_token
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.plan.importing.inventory import ERROR_KEY, IMPORT_ANNOTATION, INVENTORY_KEY, Inventory, inventory_name
 from sluice.plan.times import format_duration

@@ -19,7 +19,7 @@ from kubernetes.aio.config.kube_config import list_kube_config_contexts
 
 from sluice.api.base import API_VERSION, CLI_FIELD_MANAGER
 from sluice.api.objects import KINDS, InvalidSpecError, Key, Resource, clusters_of, parse
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ForbiddenError, KubeError, NotFoundError
 
@@ -205,7 +205,7 @@ async def require_namespace(kube: Kube, namespace: str) -> None:
 
 def new_request_token(reason: str = "") -> str:
     """A unique annotation value, with the time and the reason. The operator acts once on each such value."""
-    from sluice.plan.replay.control import control_token
+    from sluice.plan.replay.suspend_resume_cancel import control_token
 
     return " ".join([control_token(datetime.now(UTC), secrets.token_hex(4)), *reason.split()])
 

@@ -14,7 +14,7 @@ from typing import Any
 import typer
 
 from sluice.cli import commands, container_commands
-from sluice.cli.kubectl_flags import KubectlGroup
+from sluice.cli.usage_errors_and_suggestions import KubectlGroup
 
 _HELP = """Sluice: a Kubernetes operator for Apache Kafka with bounded, exactly-once, audited replay.
 

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.kubectl_flags import KubectlCommand, KubectlGroup, with_kubeconfig
+from sluice.cli.usage_errors_and_suggestions import KubectlCommand, KubectlGroup, with_kubeconfig
 
 
 def parse_seconds(given: str | int) -> int:

@@ -13,7 +13,7 @@ from typing import Any, Final
 import yaml
 from rich.cells import cell_len
 
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.terminal_escaping import escape_controls
 
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9._/-]*")
 """Text that no reader of YAML takes for anything else, but for the words below."""

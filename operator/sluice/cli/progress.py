@@ -10,7 +10,7 @@ from typing import Final, Self
 import typer
 from rich.cells import cell_len, set_cell_size
 
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.times import format_duration
 
 _BAR_WIDTH: Final = 20

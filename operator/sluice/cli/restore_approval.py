@@ -6,9 +6,9 @@ import typer
 
 from sluice.api.objects import Cluster
 from sluice.api.restore import RestorePhase
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
 from sluice.cli.replay.control import approval_annotation
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 
 

@@ -13,9 +13,9 @@ import typer
 from sluice.api.base import Model
 from sluice.api.objects import Cluster
 from sluice.cli.inventory import request_inventory
-from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import get_resource, list_visible, with_kubernetes
 from sluice.cli.printing import format_output, format_table
+from sluice.cli.usage_errors_and_suggestions import fail, print_failure
 from sluice.kube.client import Kube
 from sluice.plan.importing.inventory import RETENTION_ONLY
 from sluice.plan.topic.retention_report import ExactRow, RetentionRow, retention_rows

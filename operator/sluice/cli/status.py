@@ -13,10 +13,10 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Body, Key, clusters_of, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import Room
-from sluice.browse.access import KafkaAction, KafkaNeed, open_session
 from sluice.browse.listings_groups import read_group_rows
 from sluice.browse.listings_sources import ListingSources, index_by_kafka_name
 from sluice.browse.session import BrowseError, KafkaSession
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, open_session
 from sluice.cli.browse.listing_output import format_groups
 from sluice.cli.browse.listing_session import Printout, print_or_watch
 from sluice.cli.kubernetes import current_namespace, open_kubernetes, require_namespace

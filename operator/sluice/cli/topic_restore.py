@@ -17,9 +17,9 @@ from sluice.api.base import API_VERSION
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.objects import DeletedTopic, Topic, cluster_key, parse, ready_condition
 from sluice.api.reasons import Reason
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, with_kubernetes
 from sluice.cli.printing import format_output
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError
 from sluice.plan.topic.changes import kafka_name

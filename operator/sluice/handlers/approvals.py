@@ -23,7 +23,7 @@ from sluice.handlers.admission import (
     require_verb,
 )
 from sluice.kube.client import Kube
-from sluice.plan.admission_requests import annotations_of, find_effective_claims, review_claims
+from sluice.plan.admission_of_request_annotations import annotations_of, find_effective_claims, review_claims
 from sluice.plan.approval import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
@@ -33,7 +33,7 @@ from sluice.plan.approval import (
     plan_hash,
     service_account_refusal,
 )
-from sluice.plan.replay.control import STEERED_BY, update_control_record
+from sluice.plan.replay.suspend_resume_cancel import STEERED_BY, update_control_record
 from sluice.plan.restore.frozen_plan import RESTORE
 from sluice.plan.spec_mistakes import times_without_zone
 

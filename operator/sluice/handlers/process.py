@@ -10,13 +10,13 @@ import kopf
 import uvloop
 
 from sluice.api.base import build_models
-from sluice.c_heap import keep_heap_small
 from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces
-from sluice.handlers import event_delivery
+from sluice.handlers import kopf_event_shortcut
 from sluice.handlers.startup import Operator
 from sluice.kube.client import Kube
+from sluice.malloc_tuning import keep_heap_small
 from sluice.observability import logs
 
 _LOG = logging.getLogger(__name__)
@@ -41,7 +41,7 @@ async def _run(settings: Settings, operator_type: type[Operator]) -> int:
     build_models()
     # Imported modules stay for ever, so the garbage collector needn't scan them.
     freeze_heap()
-    event_delivery.install_event_delivery()
+    kopf_event_shortcut.install_event_delivery()
     ending = asyncio.Event()
     memo = kopf.Memo(ending=ending, operator_type=operator_type)
     try:

@@ -27,10 +27,10 @@ from sluice.engine.runtime.errors import NotLeaderError
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.engine.runtime.loop import ReconcileLoop
+from sluice.engine.runtime.outdated_crd_detection import await_crds
 from sluice.engine.runtime.reconciler import Context, Reconciler
 from sluice.engine.runtime.resync import Resync
 from sluice.engine.runtime.second_installation import OtherReleases
-from sluice.engine.runtime.served_crds import await_crds
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.traces import TracedKafkaAdmin, note_kubernetes_request
 from sluice.engine.runtime.watched_namespaces import watch_for_return
@@ -38,7 +38,7 @@ from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.handlers.admission_server import ReviewServer
-from sluice.handlers.dispatch import Dispatcher
+from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.handlers.owned_objects import OWNED
 from sluice.handlers.webhook_certificate import WebhookCertificate
 from sluice.kafka.supervisors import SupervisorClient

@@ -15,7 +15,7 @@ from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.api.restarts import MOST_WORKLOADS, NOT_RESTARTED_ANNOTATION, RESOURCES
 from sluice.handlers.admission import FORBIDDEN, ReviewedAction, enforce_verdict, is_allowed, keep_annotation
 from sluice.kube.client import Kube
-from sluice.plan.admission_requests import annotations_of, find_secret_to_authorize, review_key_requests
+from sluice.plan.admission_of_request_annotations import annotations_of, find_secret_to_authorize, review_key_requests
 from sluice.plan.text import join_some
 from sluice.plan.user.client_restarts import listed_workloads, requests_revocation, workloads_to_authorize
 

@@ -16,11 +16,11 @@ from sluice.kafka.feature_support import require_support
 from sluice.kafka.record_errors import DeniedError, DoubtError, ReplayError
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.records import Record, content_of, each_record, key_and_value, write_batch
-from sluice.kafka.wire.reading import OffsetRange, read_range
+from sluice.kafka.wire.fetch_loop import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
 from sluice.observability.tracing import note_change
+from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN, count_in_sync, describe_risk, explain_refusal
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicDescription, TopicPartition
-from sluice.plan.own_topic_settings import IN_SYNC, UNCLEAN, count_in_sync, describe_risk, explain_refusal
 from sluice.plan.replicas.replication_factor import place_replicas
 from sluice.plan.required_kafka_requests import OWN_TOPICS
 

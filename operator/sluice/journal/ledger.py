@@ -119,7 +119,7 @@ class LedgerEntry:
     lasting: tuple[str, ...] | None = None
     """Warnings of the plan that stay true as long as its range is the same; None in entries of older releases."""
     consents: str | None = None
-    """Consents approved beside the plan (`sluice.plan.replay.consents`); None in entries of the first release."""
+    """Consents approved beside the plan (`sluice.plan.replay.confirmations`); None in entries of the first release."""
     refusal: str | None = None
     """The reason to report a completed replay as refused, as when earlier specs copied its range; or why it is lost."""
     leader_epochs: tuple[int, ...] = ()

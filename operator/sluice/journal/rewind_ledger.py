@@ -21,7 +21,7 @@ from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.group.snapshot import RewoundOffsets, Snapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.earlier_replays import is_same_run
-from sluice.plan.replay.rewind.new_positions import PositionMove, RewindPlan
+from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan
 
 _SNAPSHOT: Final = "snapshot"
 

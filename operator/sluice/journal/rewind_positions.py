@@ -14,7 +14,7 @@ from typing import Final
 from kafka.protocol.consumer import OffsetDeleteRequest
 
 from sluice.journal.ledger import TOPIC
-from sluice.journal.positions import ask_coordinator, commit_offsets, read_offsets
+from sluice.journal.replay_positions import ask_coordinator, commit_offsets, read_offsets
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata
 from sluice.kafka.errors import check_error_code, code_name

@@ -24,7 +24,7 @@ from sluice.plan.replay.position.offset_metadata import (
     producers_of,
     transaction_of,
 )
-from sluice.plan.replay.position.restore_note import NO_NOTE, RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNote
 
 TRANSACTION_TIMEOUT_MS: Final = 60_000
 
@@ -46,7 +46,7 @@ class Position:
         owner: the worker that has the partition, if it was reassigned.
         committed_in: producer id and epoch of the transaction that committed the offset.
         leader_epoch: of the last source record before the offset.
-        bookmarks: offsets of the target, as in `plan.replay.position.bookmarks`.
+        bookmarks: offsets of the target, as in `plan.replay.position.source_target_offset_mapping`.
     """
 
     offset: int

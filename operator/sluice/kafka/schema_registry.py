@@ -25,8 +25,8 @@ from sluice.http_requests import MIB, HttpFailure, HttpRequestError, ResponseToo
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.schema.subjects import list_direct_imports
-from sluice.schema.source_texts import remove_json_comments
-from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema_comments import remove_json_comments
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 
 REQUEST_SECONDS: Final = 5.0
 _MOST_BYTES: Final = MIB

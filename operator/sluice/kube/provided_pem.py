@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, ExtensionOID, PublicKeyAlgorithmOID
 
+from sluice.function_result_cache import cache_recent
 from sluice.kube import pki
 from sluice.plan.certificate_checks import (
     CertificateChain,
@@ -26,7 +27,6 @@ from sluice.plan.certificate_checks import (
     ProvidedKeys,
     chain_of,
 )
-from sluice.recent_results import cache_recent
 
 _BLOCK: Final = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----", re.DOTALL)
 _CURVES: Final = (ec.SECP256R1, ec.SECP384R1, ec.SECP521R1)

@@ -40,11 +40,11 @@ from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
 from sluice.plan.cluster.spec_conflicts import known_conflicts, warn_of_unapplied_fields
-from sluice.plan.cluster.spread import warn_of_pool_zones
 from sluice.plan.cluster.volumes import quantity_bytes
+from sluice.plan.cluster.zone_spread import warn_of_pool_zones
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.ownership import allows_namespace
-from sluice.plan.replay.planning import conversion, range, redrive, selection
+from sluice.plan.replay.planning import range, redrive, schema_conversion, selection
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import explain_default_replicas, find_spec_mistakes
 from sluice.plan.tenant.admission import (
@@ -56,7 +56,7 @@ from sluice.plan.tenant.admission import (
 from sluice.plan.tenant.prefixes import explain_refused_external, fold_topic_name
 from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes
-from sluice.plan.topic.verification import find_retained_ids
+from sluice.plan.topic.full_scan import find_retained_ids
 from sluice.plan.user.ineffective_acls import check_user_acls
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name
 from sluice.plan.window import admission as window_admission
@@ -130,7 +130,9 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         ranges = [part.source.range for part in spec.parts if part.source_ is not None]
         internal = redrive.explain_internal_source(spec) if old_body is None and ranges else None
         is_new = old_body is None or old_body.get("spec", {}).get("select") != body["spec"].get("select")
-        invalid = selection.explain_bad_selection(spec, is_new=is_new) or conversion.explain_invalid_migration(spec)
+        invalid = selection.explain_bad_selection(spec, is_new=is_new) or schema_conversion.explain_invalid_migration(
+            spec
+        )
         inverted = range.describe_inverted_topic(spec.source) if old_body is None and ranges else None
         checks = (internal, invalid, inverted, *map(range.describe_inverted_range, ranges))
         refusals += [problem for problem in checks if problem is not None]

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 
 from sluice.api.objects import KINDS, Body, Cluster, Topic
 from sluice.api.retention_hold import RELEASE_ANNOTATION
-from sluice.plan.admission_requests import (
+from sluice.plan.admission_of_request_annotations import (
     APPROVABLE_KINDS,
     find_effective_claims,
     find_release_request,

@@ -4,7 +4,7 @@ The two differ only in the other objects that they know: the webhook has the ope
 manifests. Where a new rule goes depends on what it needs:
 
 - A rule about the spec and other Sluice objects goes into `sluice.plan.admission`, and both get it from here.
-- A rule about an annotation goes into `sluice.plan.admission_requests`, which both call too.
+- A rule about an annotation goes into `sluice.plan.admission_of_request_annotations`, which both call too.
 - A rule that queries Kubernetes or Kafka, or that takes long, is a lookup: see `sluice.plan.admission_lookups`.
 """
 
@@ -20,7 +20,7 @@ from sluice.api.objects import KINDS, AnyResource, Body, Cluster, InvalidSpecErr
 from sluice.plan.admission import ClusterView, find_warnings, list_refusals
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.ownership import find_meant_cluster, name_in_kafka
-from sluice.plan.settings.without_cluster import warn_of_unfinished_changes
+from sluice.plan.settings.deleted_cluster_messages import warn_of_unfinished_changes
 from sluice.plan.text import format_count
 from sluice.plan.window.admission import warn_of_long_windows
 from sluice.plan.window.lookup import DeletionWindows, parse_windows

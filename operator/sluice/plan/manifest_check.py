@@ -31,7 +31,7 @@ from sluice.plan.admission_lookups import (
     find_unchecked_window,
     find_unchecked_zones,
 )
-from sluice.plan.admission_requests import annotations_of, review_requests
+from sluice.plan.admission_of_request_annotations import annotations_of, review_requests
 from sluice.plan.admission_review import build_view, review_spec, warn_of_cluster_deletion
 from sluice.plan.crd_validation import FieldFault, FieldPath, apply_crd, find_broken_rules
 from sluice.plan.ownership import allows_namespace, name_in_kafka

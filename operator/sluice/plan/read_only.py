@@ -11,7 +11,7 @@ from sluice.plan.kafka_types import AclBinding, ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.text import format_count
 from sluice.plan.topic.changes import ObservedTopic, TopicChanges
-from sluice.plan.user.changes import AclChanges
+from sluice.plan.user.acl_and_quota_changes import AclChanges
 
 _NAMED: Final = 20
 """Changes that a message names; a User can have thousands of ACLs."""

@@ -9,11 +9,11 @@ from typing import Any, Final
 
 from sluice.schema.avro_encoding import AvroEncoder
 from sluice.schema.avro_examples import build_example
-from sluice.schema.avro_plan import AvroOp, AvroPlan, AvroStep
+from sluice.schema.avro_native_conversion_steps import AvroOp, AvroPlan, AvroStep
 from sluice.schema.avro_resolution import AvroResolution
 from sluice.schema.avro_types import NO_DEFAULT, AvroType, parse_avro
-from sluice.schema.compiled import ChangeVerdict, MigrationChanges, MisfitError, SchemaDifference, Violation
-from sluice.schema.texts import SchemaText, check_text_limits
+from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, MisfitError, SchemaDifference, Violation
+from sluice.schema.schema_text_and_versions import SchemaText, check_text_limits
 
 _MOST_EXAMPLES: Final = 50
 _CACHED_PLANS: Final = 1024

@@ -14,7 +14,7 @@ from typing import Any, Final
 from uuid import UUID
 
 from sluice.schema.avro_types import AvroType
-from sluice.schema.compiled import ExactValue, MisfitError, keep_nanos
+from sluice.schema.format_interface import ExactValue, MisfitError, keep_nanos
 from sluice.schema.tagged_values import list_avro_values
 from sluice.schema.time_units import NANOS_IN, TimeCount
 

@@ -10,8 +10,8 @@ from uuid import UUID
 
 from sluice.schema.avro_decoding import FLOATS, SURE_DIGITS
 from sluice.schema.avro_types import NO_DEFAULT, AvroType
-from sluice.schema.compiled import DIVISION_ADVICE, ROUNDING_ADVICE, ExactValue, MisfitError, TruncatedQuotient
 from sluice.schema.enum_names import find_name
+from sluice.schema.format_interface import DIVISION_ADVICE, ROUNDING_ADVICE, ExactValue, MisfitError, TruncatedQuotient
 from sluice.schema.tagged_values import PLAIN_TYPES, EnumValue, untag
 from sluice.schema.time_units import NANOS_IN, TimeCount, count_in
 

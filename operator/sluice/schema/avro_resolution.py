@@ -14,9 +14,9 @@ from typing import Any, Final
 
 from sluice.schema.avro_encoding import AvroEncoder, encode_number, encode_unscaled
 from sluice.schema.avro_examples import ANY_VALUE, ValuePath
-from sluice.schema.avro_plan import PREFIXED, REST, AvroOp, AvroOutput, AvroStep
+from sluice.schema.avro_native_conversion_steps import PREFIXED, REST, AvroOp, AvroOutput, AvroStep
 from sluice.schema.avro_types import NO_DEFAULT, AvroField, AvroType
-from sluice.schema.compiled import ChangeVerdict, MisfitError
+from sluice.schema.format_interface import ChangeVerdict, MisfitError
 from sluice.schema.time_units import NANOS_IN, differ_only_in_size
 
 _PROMOTIONS: Final = {

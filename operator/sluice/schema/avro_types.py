@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from sluice.schema.source_texts import remove_json_comments
+from sluice.schema.schema_comments import remove_json_comments
 from sluice.schema.time_units import UNIT_OF_NAME
 
 NO_DEFAULT: Final = object()

@@ -1,7 +1,8 @@
 """The bytes by which a key or value names its schema, in Confluent's wire format, and other framings by name.
 
 A frame is ``00`` and an id of four bytes, or ``01`` and a GUID of sixteen. For Protobuf the indexes of the message
-follow. It stands in a header, or else in front of the payload. `kafka/records/frames.py` finds those of whole batches.
+follow. It stands in a header, or else in front of the payload. `kafka/records/schema_id_framing.py` finds those of
+whole batches.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
 
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 
 VALUE_HEADER: Final = "__value_schema_id"
 KEY_HEADER: Final = "__key_schema_id"

@@ -11,8 +11,9 @@ A comparison of keywords would reject harmless changes, such as moving a part in
 judge a value that it is given. So Sluice searches for the counterexample itself, in three steps:
 
 1. `json_formulas` translates both schemas into logical formulas, which are independent of the draft.
-2. For each top-level condition of the reader, `json_search` looks for a value that satisfies the writer's formula and
-   violates that condition. Searching once per condition finds the problems of several fields, not only the first.
+2. For each top-level condition of the reader, `json_counterexample_search` looks for a value that satisfies the
+   writer's formula and violates that condition. Searching once per condition finds the problems of several fields, not
+   only the first.
 3. This module passes each value that was found to the real validators of both schemas.
 
 The verdict for a condition depends on the outcome:
@@ -38,9 +39,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from jsonschema_rs import ReferencingError
 
-from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.schema.format_interface import ChangeVerdict, SchemaDifference
+from sluice.schema.json_counterexample_search import ValueSearch
 from sluice.schema.json_formulas import Formula, FormulaBuilder, Formulas, OpaqueKeywordError, UndecidedError
-from sluice.schema.json_search import ValueSearch
 from sluice.schema.json_units import compare_units
 
 if TYPE_CHECKING:

@@ -1,7 +1,7 @@
 """Compile a JSON Schema with its imports, and validate, read and convert values.
 
 The library ``jsonschema_rs`` validates. Sluice's own code compares two schemas (`json_comparison` has the overview),
-and finds the types and units of fields (`json_value_types`, `json_places`).
+and finds the types and units of fields (`json_value_types`, `json_schema_lookup`).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
 from sluice.schema.child_process import LIMITS, run_child
-from sluice.schema.compiled import (
+from sluice.schema.format_interface import (
     NOT_JSON,
     ExactValue,
     MigrationChanges,
@@ -27,8 +27,8 @@ from sluice.schema.compiled import (
     SchemaDifference,
     Violation,
 )
-from sluice.schema.json_places import JsonPlace, JsonPlaces, describe_changes
-from sluice.schema.texts import SchemaText, check_text_limits
+from sluice.schema.json_schema_lookup import JsonPlace, JsonPlaces, describe_changes
+from sluice.schema.schema_text_and_versions import SchemaText, check_text_limits
 from sluice.schema.time_units import UNIT_OF_NAME
 
 if TYPE_CHECKING:
@@ -180,7 +180,7 @@ class JsonSchema:
         """Parse like `parse_exactly`, but return a `TimeCount` for each number that this schema declares as a time."""
         if not self._has_units:
             return parse_exactly(payload)
-        from sluice.schema.json_values import add_units
+        from sluice.schema.json_migration_values import add_units
 
         try:
             return add_units(parse_exactly(payload), self.top)
@@ -257,7 +257,7 @@ class JsonSchema:
     def _write(self, value: Any) -> bytes:
         import orjson
 
-        from sluice.schema.json_values import prepare_json
+        from sluice.schema.json_migration_values import prepare_json
 
         try:
             return orjson.dumps(prepare_json(value, self.top), option=orjson.OPT_NON_STR_KEYS)

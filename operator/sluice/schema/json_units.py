@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.schema.format_interface import ChangeVerdict, SchemaDifference
 from sluice.schema.json_formulas import Formulas, enter_scope
 from sluice.schema.time_units import UNIT_OF_NAME, differ_only_in_size
 

@@ -12,13 +12,13 @@ from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from sluice.schema.compiled import MigrationChanges, MisfitError, SchemaDifference, Violation
+from sluice.schema.format_interface import MigrationChanges, MisfitError, SchemaDifference, Violation
 from sluice.schema.protobuf_comparison import MessageComparison
 from sluice.schema.protobuf_conversion import MessageConversion
 from sluice.schema.protobuf_files import compile_files
 from sluice.schema.protobuf_names import TypeLikeness, judge_likeness
 from sluice.schema.protobuf_values import fill_message, view_message
-from sluice.schema.texts import SchemaText, check_text_limits
+from sluice.schema.schema_text_and_versions import SchemaText, check_text_limits
 
 
 class ProtobufSchema:

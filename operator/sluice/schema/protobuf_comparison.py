@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto
 
-from sluice.schema.compiled import ChangeVerdict, MisfitError, SchemaDifference
+from sluice.schema.format_interface import ChangeVerdict, MisfitError, SchemaDifference
 from sluice.schema.protobuf_names import TypeLikeness, find_enum_value, judge_likeness, list_members
 from sluice.schema.protobuf_values import DURATION, TIMESTAMP, is_map
 

@@ -7,7 +7,7 @@ from typing import Any, cast
 from google.protobuf.message import DecodeError
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from sluice.schema.compiled import ChangeVerdict, MigrationChanges, MisfitError
+from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, MisfitError
 from sluice.schema.protobuf_comparison import MessageComparison
 from sluice.schema.protobuf_names import list_members
 from sluice.schema.protobuf_values import find_enum_number, is_map, list_enum_values

@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple, cast
 from google.protobuf import json_format
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from sluice.schema.compiled import (
+from sluice.schema.enum_names import find_name, match_name
+from sluice.schema.format_interface import (
     DIVISION_ADVICE,
     ROUNDING_ADVICE,
     ExactValue,
@@ -20,7 +21,6 @@ from sluice.schema.compiled import (
     TruncatedQuotient,
     keep_nanos,
 )
-from sluice.schema.enum_names import find_name, match_name
 from sluice.schema.tagged_values import EnumValue, ProtobufEnum, ProtobufEnumValues
 from sluice.schema.time_units import TimeCount
 

@@ -15,10 +15,10 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
+from sluice.function_result_cache import cache_recent
 from sluice.manifests.names import content_hash
-from sluice.recent_results import cache_recent
-from sluice.schema.compiled import CompiledSchema
-from sluice.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
+from sluice.schema.format_interface import CompiledSchema
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, list_declared_versions, make_text
 
 if TYPE_CHECKING:
     from sluice.api.schema import TopicSchema

@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from sluice.schema.compiled import TruncatedQuotient
+from sluice.schema.format_interface import TruncatedQuotient
 from sluice.schema.time_units import TimeCount
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Self
 
-from sluice.schema.compiled import ExactValue, keep_nanos
+from sluice.schema.format_interface import ExactValue, keep_nanos
 
 UNIT_OF_NAME: Final = {
     "io.debezium.time.Date": "date",

@@ -13,7 +13,7 @@ from importlib import import_module
 from typing import Any, Final
 
 from sluice.schema.schema import compile_schema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 from sluice.schema.time_units import NANOS_IN
 
 _MODULES: Final = {"Avro": "avro_value_types", "JSONSchema": "json_value_types", "Protobuf": "protobuf_value_types"}

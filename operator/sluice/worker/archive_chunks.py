@@ -12,8 +12,8 @@ from typing import Final
 
 from sluice.archive.erased_keys import remove_erased
 from sluice.archive.errors import ArchiveError, BucketUnreachableError, DamagedArchiveError
-from sluice.archive.grants import ArchiveGrant
 from sluice.archive.packs import PackOpener, describe_chunk
+from sluice.archive.replay_read_grants import ArchiveGrant
 from sluice.archive.store import SignedReader, open_signed_reader
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.worker.errors import ArchiveOutageError, RangeLostError

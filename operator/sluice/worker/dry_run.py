@@ -127,7 +127,7 @@ def _sample_batch(
 ) -> tuple[SampledBatch, list[dict[str, Any]]]:
     """Samples of a migration are added to ``migrated``, also if an invalid record would end the replay."""
     from sluice.kafka.records.columns import BatchColumns
-    from sluice.worker.selection.opened_batches import BatchOpener
+    from sluice.worker.selection.decompress_and_repack import BatchOpener
 
     # A batch may reach beyond the range, at both ends: only what lies inside counts.
     offsets = max(1, min(sample.end, batch.next_offset) - max(sample.start, batch.base_offset))
@@ -157,12 +157,12 @@ def _choose_records(
     """The records as they would be written, the indexes of the ``taken`` that would be, and the number of invalid."""
     rules = trial.rules[sample.topic]
     if trial.redrive is not None:
-        from sluice.worker.selection.redriving import RedriveRouting
+        from sluice.worker.selection.redrive_routing import RedriveRouting
 
         ways = RedriveRouting(trial.redrive, where, rules.values).route(columns, taken.nonzero()[0])
         return columns, ways.chosen.tolist(), len(ways.wrong)
     from sluice.kafka.records.columns import TooMuchError
-    from sluice.worker.selection.conversion import TOO_LARGE, convert_and_validate
+    from sluice.worker.selection.schema_conversion import TOO_LARGE, convert_and_validate
 
     try:
         written, valid, wrong = convert_and_validate(rules, columns, taken, sample.partition, where)

@@ -1,6 +1,6 @@
 """Write a worker's batches to Kafka, with a transactional producer that also commits the positions.
 
-`worker.session` explains why this gives exactly-once delivery. Kafka provides the parts:
+`worker.copy_loop` explains why this gives exactly-once delivery. Kafka provides the parts:
 
 - Each shard has a fixed transactional id. Starting a producer with that id fences the previous one, and aborts its open
   transaction.
@@ -59,7 +59,7 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import DamagedError
 from sluice.worker.kafka_source import KafkaSource
-from sluice.worker.pace.other_workers import OtherWorkers
+from sluice.worker.pace.other_workers_transactions import OtherWorkers
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import BatchDestination, Outbox
 from sluice.worker.selection.selected_batches import OutputBatch

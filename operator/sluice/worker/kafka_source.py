@@ -15,8 +15,7 @@ from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
 from sluice.kafka.records.zero_copy import Pipes
 from sluice.kafka.wire.brokers import BrokerConnections, as_session_errors, raise_session_error
 from sluice.kafka.wire.connection import Connection
-from sluice.kafka.wire.fetch_produce import FetchedPartition, FetchLayout, WantedPartition
-from sluice.kafka.wire.reading import (
+from sluice.kafka.wire.fetch_loop import (
     EARLIEST,
     LATEST,
     OFFSET_OUT_OF_RANGE,
@@ -26,6 +25,7 @@ from sluice.kafka.wire.reading import (
     offset_at,
     offsets_for_time,
 )
+from sluice.kafka.wire.fetch_produce import FetchedPartition, FetchLayout, WantedPartition
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.plan.offset_at_time import TimeBounds
 from sluice.worker.errors import RangeLostError

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.plan.browse.decoding import decode_part
 from sluice.schema.framing import VALUE_HEADER
-from sluice.schema.versions import VersionFinder
+from sluice.schema.record_schema_version_lookup import VersionFinder
 
 if TYPE_CHECKING:
     from sluice.kafka.records.codec import Mask
@@ -37,8 +37,8 @@ def sample_migration(
 ) -> Iterator[MigrationSample]:
     """Two valid records and an invalid one of each version among the ``taken``; none unless the rules migrate."""
     from sluice.kafka.records.columns import TooMuchError
-    from sluice.worker.selection.conversion import compile_converter, migrates
-    from sluice.worker.selection.value_versions import compile_versions
+    from sluice.worker.selection.decode_by_schema_version import compile_versions
+    from sluice.worker.selection.schema_conversion import compile_converter, migrates
 
     if not migrates(rules) or rules.read_by is None or rules.read_there is None:
         return

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from sluice.kafka.records.batch import max_timestamp
 from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.bookmarks import note_written
 from sluice.plan.replay.position.offset_metadata import Counts, PartitionOwner
-from sluice.plan.replay.position.restore_note import NO_NOTE, RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, RestoreNote
+from sluice.plan.replay.position.source_target_offset_mapping import note_written
 from sluice.worker.assignment import TopicRoute
-from sluice.worker.pace.original_rhythm import EventClock, Rhythm
-from sluice.worker.selection.fetched_batches import Follow, PartitionSelection
+from sluice.worker.pace.original_timing import EventClock, Rhythm
+from sluice.worker.selection.pass_through_or_repack import Follow, PartitionSelection
 from sluice.worker.selection.selected_batches import OutputBatch
 
 if TYPE_CHECKING:

@@ -27,6 +27,7 @@ from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.transaction import NOBODY
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment
+from sluice.worker.copy_loop import Session
 from sluice.worker.credential_renewal import await_renewal
 from sluice.worker.errors import (
     BadPlanError,
@@ -41,16 +42,15 @@ from sluice.worker.kafka_source import KafkaSource
 from sluice.worker.lifecycle import STOP_SECONDS, Retries, report_exit, run_until_signal
 from sluice.worker.pace.group_lag import LagWatch
 from sluice.worker.pace.rate import RateLimit
-from sluice.worker.session import Session
 from sluice.worker.transaction_spans import TransactionSpans
 
 if TYPE_CHECKING:
     from sluice.archive.store import SignedReader
     from sluice.worker.archive_chunks import PackReader
     from sluice.worker.archive_source import ArchiveSource
-    from sluice.worker.dead_letter_pointers import PointerScans
+    from sluice.worker.deduplication_state import SeenKeys
+    from sluice.worker.fetch_dead_letter_originals import PointerScans
     from sluice.worker.restore.mounted_archive import MountedArchive
-    from sluice.worker.seen_keys import SeenKeys
     from sluice.worker.source import BatchSource
 
 log = logging.getLogger(__name__)
@@ -119,12 +119,14 @@ class Worker:
         self._pipes = None if assignment.source.tls or assignment.target.tls else Pipes()
         self._seen_keys: SeenKeys | None = None
         if assignment.rules.remembers:
-            from sluice.worker.seen_keys import SeenKeys  # with numpy, which a replay of whole batches does without
+            from sluice.worker.deduplication_state import (
+                SeenKeys,  # with numpy, which a replay of whole batches does without
+            )
 
             self._seen_keys = SeenKeys(assignment.limits)
         self._pointers: PointerScans | None = None
         if assignment.redrive is not None:
-            from sluice.worker.dead_letter_pointers import PointerScans
+            from sluice.worker.fetch_dead_letter_originals import PointerScans
 
             self._pointers = PointerScans(assignment.limits)
 
@@ -226,7 +228,7 @@ def main(
     started = time.monotonic()
     restored = None
     if archive is not None:
-        from sluice.c_heap import keep_heap_small
+        from sluice.malloc_tuning import keep_heap_small
         from sluice.worker.restore.mounted_archive import MountedArchive  # with libraries that replays do without
 
         keep_heap_small()

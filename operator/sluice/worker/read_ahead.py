@@ -15,12 +15,12 @@ from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.records.leader_epochs import ReplacedError
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import InvalidSample
-from sluice.plan.replay.position.restore_note import RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.errors import RangeLostError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import PartitionCopy
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
 from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, WantedBatches
 

@@ -10,18 +10,18 @@ from sluice.kafka.record_errors import PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.key_placement import KeyPlacement
-from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
+from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.worker.assignment import Assignment, Slice
 from sluice.worker.errors import BadPlanError
-from sluice.worker.pace.ceiling import Ceiling
-from sluice.worker.pace.original_rhythm import EventClock
+from sluice.worker.pace.original_timing import EventClock
+from sluice.worker.pace.records_and_bytes_limiter import Ceiling
 from sluice.worker.partition import BatchDestination, DeadLetterOutbox, PartitionCopy
-from sluice.worker.selection.fetched_batches import PartitionSelection
-from sluice.worker.selection.routing import KeyRouting, Routing
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
+from sluice.worker.selection.target_partition_choice import KeyRouting, Routing
 
 if TYPE_CHECKING:
-    from sluice.worker.seen_keys import SeenKeys
+    from sluice.worker.deduplication_state import SeenKeys
 
 
 class Shard:
@@ -159,7 +159,7 @@ def find_destinations(assignment: Assignment, s: Slice) -> list[BatchDestination
 def choose_routing(assignment: Assignment, s: Slice) -> Routing | None:
     """Routing of a slice's records; None if they all go to the slice's single target partition."""
     if assignment.redrive is not None:
-        from sluice.worker.selection.redriving import RedriveRouting
+        from sluice.worker.selection.redrive_routing import RedriveRouting
 
         where = f"{assignment.routes[s.topic].source}-{s.partition}"
         return RedriveRouting(assignment.redrive, where, assignment.rules.values)

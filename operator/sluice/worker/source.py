@@ -9,7 +9,7 @@ from sluice.kafka.records.batch import NONE_PIPED, AbortedTransaction
 from sluice.kafka.records.leader_epochs import LeaderEpochs
 from sluice.kafka.records.zero_copy import Pipe
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.restore_note import RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 
 if TYPE_CHECKING:
     from sluice.kafka.records.codec import Ints, Mask

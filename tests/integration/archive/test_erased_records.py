@@ -9,8 +9,8 @@ import pytest
 from sluice.archive.errors import ObjectLockedError
 from sluice.archive.expired_objects import delete_expired
 from sluice.archive.expired_packs import PackDeletion
-from sluice.archive.longer_locks import lock_commits
 from sluice.archive.maintenance import run_task
+from sluice.archive.object_lock_extension import lock_commits
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import VaultAddress, VaultRootKey
 from sluice.archive.store import DAY_MS, BucketAddress, BucketLock, open_store

@@ -11,21 +11,21 @@ from kafka import KafkaAdminClient
 from kafka.structs import TopicPartition as KafkaPlace
 
 from e2e.support.checker import check
-from sluice.archive.grants import WantedRanges, build_grant
+from sluice.archive.replay_read_grants import WantedRanges, build_grant
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import BucketAddress, open_store
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import PartitionId
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.plan.kafka_types import TopicPartition
 from sluice.schema.schema import Schema
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import ArchiveReading, KafkaAccess, Partitioning, WorkerLimits
 from sluice.worker.kafka_source import KafkaSource
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.process import Worker
 from sluice.worker.selection.record_rules import RecordRules, ValueRule

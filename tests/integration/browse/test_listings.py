@@ -16,9 +16,9 @@ from typer.testing import CliRunner
 
 from sluice.api.base import API_VERSION
 from sluice.browse import listings
-from sluice.browse.access import KafkaAction, KafkaNeed, open_session
 from sluice.browse.listings_sources import ListingSources
 from sluice.browse.session import BrowseError, KafkaSession
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, open_session
 from sluice.cli.main import app
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import TopicPartition

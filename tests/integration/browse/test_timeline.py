@@ -30,7 +30,7 @@ from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.timeline import TopicTimeline
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.kafka_types import NewTopic, TopicPartition
-from sluice.plan.replay.rewind.new_positions import PositionMove, RewindPlan
+from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan
 from sluice.plan.times import FIRST_TIME
 from tests.integration.support.replay import KEEP, wait_for_leaders
 from tests.integration.support.waiting import eventually

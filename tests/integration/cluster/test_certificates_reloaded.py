@@ -13,7 +13,7 @@ from confluent_kafka import Producer
 from e2e.support.waiting import PATIENCE
 from sluice.api.certificates import Subject
 from sluice.api.objects import parse
-from sluice.cli.cluster_keys import request_rotation
+from sluice.cli.cluster_certificate_rotation import request_rotation
 from sluice.journal.audit import AuditLog
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings

@@ -10,7 +10,7 @@ import pytest
 from sluice.api.objects import parse
 from sluice.engine.runtime.errors import UserError
 from sluice.kube.errors import KubeError
-from sluice.manifests import protection
+from sluice.manifests import pdb_and_network_policies
 from sluice.plan.kafka_types import Reassignment, TopicPartition
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -117,7 +117,9 @@ async def test_an_eviction_before_any_request_of_a_restart_leaves_one_node_down(
         return await send(*arguments, **options)
 
     while all(granted):
-        await world.kube.ensure(protection.disruption_budget("demo", world.namespace, owner, evictable=True))
+        await world.kube.ensure(
+            pdb_and_network_policies.disruption_budget("demo", world.namespace, owner, evictable=True)
+        )
         before, requests = world.nodes.revisions(), count(-len(granted))
         with monkeypatch.context() as patched:
             patched.setattr(world.kube, "_answer", drain_and_send)

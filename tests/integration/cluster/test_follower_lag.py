@@ -5,7 +5,7 @@ from confluent_kafka import Producer
 
 from e2e.support.waiting import PATIENCE
 from sluice.engine.cluster.disk_metrics import DiskMonitor
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import NewTopic, TopicPartition

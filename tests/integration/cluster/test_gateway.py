@@ -15,7 +15,7 @@ from e2e.cluster.embedded import binaries
 from e2e.cluster.embedded.api import Api
 from e2e.support.waiting import PATIENCE
 from sluice.manifests.metadata import decode_secret
-from sluice.manifests.routes import GATEWAY_GROUP
+from sluice.manifests.tls_routes import GATEWAY_GROUP
 from tests.integration.support.clusters import (
     apply_cluster,
     ready_condition,

@@ -15,7 +15,7 @@ from e2e.support.waiting import PATIENCE
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.objects import Cluster, parse
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.step_values import UncleanElectionsView
 from sluice.journal.audit import AuditLog

@@ -7,7 +7,7 @@ import pytest
 from sluice.api.base import API_VERSION
 from sluice.api.objects import parse
 from sluice.engine.runtime.errors import UserError, WaitingError
-from sluice.manifests import labels, protection
+from sluice.manifests import labels, pdb_and_network_policies
 from sluice.manifests.metadata import Body, decode_secret
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -144,10 +144,12 @@ async def test_a_node_that_the_budget_left_out_is_protected_again(world: World) 
     await apply_cluster(world)
     owner = parse(await settle_cluster(world)).owner_reference()
     for left_out, written in (({1, 2}, True), ({1}, True), (set(), True), (set(), False)):
-        budget = protection.disruption_budget("demo", world.namespace, owner, evictable=False, unprotected=left_out)
+        budget = pdb_and_network_policies.disruption_budget(
+            "demo", world.namespace, owner, evictable=False, unprotected=left_out
+        )
         assert await world.kube.ensure(budget) is written
         [present] = await world.list("PodDisruptionBudget", "policy/v1")
-        assert protection.unprotected_node_ids(present) == left_out
+        assert pdb_and_network_policies.unprotected_node_ids(present) == left_out
 
 
 async def test_static_configuration_rolls_one_node_at_a_time_whenever_the_operator_dies(world: World) -> None:

@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from sluice.api.base import API_VERSION
-from sluice.engine.cluster.running_kafka import BRIEF_OUTAGE, SILENCE
+from sluice.engine.cluster.kafka_admin_steps import BRIEF_OUTAGE, SILENCE
 from sluice.engine.cluster.status import KAFKA_AGAIN
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.metadata import decode_secret
-from sluice.manifests.protection import unprotected_node_ids
+from sluice.manifests.pdb_and_network_policies import unprotected_node_ids
 from sluice.plan.kafka_types import QuorumDescription, Reassignment, TopicPartition
 from tests.integration.support.clusters import (
     apply_cluster,

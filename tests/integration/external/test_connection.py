@@ -87,7 +87,7 @@ async def test_credentials_that_are_not_there_or_not_accepted_are_named_and_wait
         await bare.reconcile(key)
     assert refused.value.reason is Reason.KAFKA_UNREACHABLE
     assert "mistyped" not in refused.value.message
-    # What handlers/dispatch.py does when a Secret that a cluster names has changed.
+    # What handlers/index_and_admission_dispatch.py does when a Secret that a cluster names has changed.
     await _login(bare, LOGIN)
     bare.clusters.invalidate(key)
     await bare.settle(key)

@@ -25,7 +25,7 @@ from sluice.api.objects import Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.workers.credentials import CHECK_EVERY
-from sluice.journal.positions import read_positions
+from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.tokens import Token
 from sluice.kafka.wire.connection import Connection

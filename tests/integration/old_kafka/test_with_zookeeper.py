@@ -28,7 +28,7 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
 from sluice.plan.ownership import name_in_kafka
-from sluice.plan.user.own_password import RevokedPassword
+from sluice.plan.user.user_provided_password import RevokedPassword
 from sluice.worker.pace.rate import Rates
 from tests.integration.external.test_import import run_import
 from tests.integration.group.test_groups import metric

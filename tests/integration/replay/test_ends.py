@@ -16,7 +16,7 @@ from e2e.support.waiting import PATIENCE
 from sluice.api.objects import Key
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.ledger import Ledger, LedgerState
-from sluice.journal.positions import commit_starts, read_positions, recommit_positions
+from sluice.journal.replay_positions import commit_starts, read_positions, recommit_positions
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.replay_positions import ShardTransactions, transactional_id
 from sluice.plan.kafka_types import TopicPartition

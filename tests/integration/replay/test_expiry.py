@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from sluice.api.objects import Key
-from sluice.journal.positions import read_offsets
+from sluice.journal.replay_positions import read_offsets
 from tests.integration.support.expiry import expire, gone
 from tests.integration.support.replay import outcome
 from tests.integration.support.replay_midway import COUNT, annotate, begun, in_the_middle, stopped, whole

@@ -12,7 +12,7 @@ import pytest
 from sluice.api.base import API_VERSION
 from sluice.api.crd import crds
 from sluice.api.objects import KINDS, Key
-from sluice.engine.runtime.served_crds import find_unserved_fields
+from sluice.engine.runtime.outdated_crd_detection import find_unserved_fields
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.admission import ClusterView, list_refusals
 from tests.integration.support.replay_midway import annotate, begun, stopped

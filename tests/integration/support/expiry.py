@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from kafka.protocol.consumer import OffsetCommitRequest
 
-from sluice.journal.positions import ask_coordinator, read_offsets
+from sluice.journal.replay_positions import ask_coordinator, read_offsets
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata
 from sluice.kafka.errors import check_error_code

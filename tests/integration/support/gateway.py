@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from sluice.kube.client import Kube
-from sluice.manifests.routes import GATEWAY_GROUP
+from sluice.manifests.tls_routes import GATEWAY_GROUP
 from tests.integration.support.waiting import eventually
 from tests.support.processes import Process
 from tests.support.relay import Relay

@@ -10,9 +10,9 @@ _SECONDS: Final = 120.0
 _LIMITS: Final = (
     "sluice.engine.cluster.keys.rotation._SECONDS",
     "sluice.engine.group.lag_meter.MORE_SECONDS",
-    "sluice.engine.user.propagation.ACL_SECONDS",
+    "sluice.engine.user.broker_propagation_check.ACL_SECONDS",
     "sluice.engine.user.login_audit._SECONDS",
-    "sluice.kafka.admin.security.PROPAGATION_SECONDS",
+    "sluice.kafka.admin.acls_scram_quotas.PROPAGATION_SECONDS",
     "sluice.kafka.tls_handshake._SECONDS",
 )
 """After each of them the operator leaves the rest to its next reconciliation. A busy machine exceeds them all."""

@@ -21,7 +21,7 @@ from confluent_kafka import Producer
 from e2e.support.checker import check
 from e2e.support.kafka import Content, read_topic
 from e2e.support.waiting import PATIENCE
-from sluice.journal.positions import commit_positions, read_positions
+from sluice.journal.replay_positions import commit_positions, read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings

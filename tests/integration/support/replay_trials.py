@@ -25,8 +25,8 @@ from sluice.engine.replay.clusters import ReplayClusters, worker_clusters
 from sluice.engine.replay.identity import positions_of, run_name_of
 from sluice.engine.replay.planning.observation import observe_replay
 from sluice.engine.replay.target_settings import batch_limit
-from sluice.engine.workers.routes import AccessRoute, AccessRoutes
-from sluice.journal.positions import commit_starts
+from sluice.engine.workers.listener_choice import AccessRoute, AccessRoutes
+from sluice.journal.replay_positions import commit_starts
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.record_errors import ReplayError

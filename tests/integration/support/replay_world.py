@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Key
-from sluice.engine.replay import control, running
+from sluice.engine.replay import running, suspend_resume_cancel
 from sluice.engine.replay.planning import changed_spec
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.audit import AuditLog
@@ -155,7 +155,7 @@ class Deaths:
         life.counts(running, "commit_starts")
         life.counts(running, "hand_over_positions")
         life.counts(changed_spec, "hand_over_positions")
-        life.counts(control, "renew_positions", "end_transactions")
+        life.counts(suspend_resume_cancel, "renew_positions", "end_transactions")
         life.counts(Ledger, "put")
         life.counts(AuditLog, "write")
 

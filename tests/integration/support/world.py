@@ -18,7 +18,7 @@ from typing import Any
 from sluice.api.base import API_VERSION, ClusterReference
 from sluice.api.objects import KINDS, Cluster, Key, key_of
 from sluice.engine.archive.reconciler import ArchiveReconciler
-from sluice.engine.cluster.keys.listener_files import ShakeHands
+from sluice.engine.cluster.keys.broker_certificate_secrets import ShakeHands
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.erasure.reconciler import ErasureReconciler
 from sluice.engine.group.reconciler import ConsumerGroupReconciler

@@ -17,7 +17,7 @@ from e2e.cluster.embedded import binaries
 from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, parse
-from sluice.cli.user_keys import request_new_keys
+from sluice.cli.user_rotate_and_revoke import request_new_keys
 from sluice.engine.user.secret import new_password
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError

@@ -22,14 +22,14 @@ from e2e.cluster.embedded import binaries
 from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, parse
-from sluice.cli.user_keys import request_new_keys
+from sluice.cli.user_rotate_and_revoke import request_new_keys
 from sluice.journal.audit import AuditLog
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError
 from sluice.manifests.metadata import encode_secret_data
 from sluice.plan.cluster.broker_config import LOGIN_CLASSES
 from sluice.plan.kafka_types import AclBinding, NewTopic
-from sluice.plan.user import former_logins
+from sluice.plan.user import old_login_removal
 from tests.integration.support.admission import admission, people
 from tests.integration.support.leaks import Leaks, metrics_of
 from tests.integration.support.mounted_clients import Mount, java_producers
@@ -229,7 +229,7 @@ async def test_a_client_notices_no_rotation_and_its_login_ends_only_when_it_has_
         (former,) = (await here.status(key))["formerLogins"]
         assert {one["address"] for one in former["clients"]} == {"127.0.0.1", "127.0.0.2"}
 
-        monkeypatch.setattr(former_logins, "UNUSED_FOR", "1s")
+        monkeypatch.setattr(old_login_removal, "UNUSED_FOR", "1s")
         here.now += timedelta(days=1, hours=1)
         await old.next_answers()
         await secret_of(here, key)

@@ -22,7 +22,7 @@ import yaml
 from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Cluster, Key, key_of, parse
-from sluice.cli.user_keys import request_new_keys
+from sluice.cli.user_rotate_and_revoke import request_new_keys
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.journal.audit import AuditLog

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.bookmarks import choose_bookmarks, translate_bookmark
+from sluice.plan.replay.position.source_target_offset_mapping import choose_bookmarks, translate_bookmark
 from sluice.worker.assignment import WorkerLimits
 from sluice.worker.pace.rate import Rates
 from tests.integration.support.replay import (

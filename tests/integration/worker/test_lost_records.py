@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from e2e.support.waiting import PATIENCE, wait_until
-from sluice.journal.positions import recommit_positions
+from sluice.journal.replay_positions import recommit_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import LATEST
 from sluice.plan.kafka_types import TopicPartition

@@ -22,13 +22,13 @@ from confluent_kafka import TopicPartition as ConsumedPartition
 from e2e.support.waiting import PATIENCE, wait_until
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
-from sluice.journal.positions import commit_positions, read_offsets
+from sluice.journal.replay_positions import commit_positions, read_offsets
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import event_time_of
 from sluice.worker.assignment import Partitioning, WorkerLimits
 from sluice.worker.errors import ExitCode
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.rate import Rates
 from tests.integration.support.replay import (
     JANUARY_2013,

@@ -30,10 +30,10 @@ from sluice.plan.kafka_types import TopicPartition, format_kafka_id
 from sluice.worker.archive_chunks import PackReader
 from sluice.worker.archive_source import ArchiveSource
 from sluice.worker.assignment import ArchiveReading, WorkerLimits
+from sluice.worker.deduplication_scans import PartitionScan, ScanCallbacks, run_scans
 from sluice.worker.errors import RangeLostError
 from sluice.worker.kafka_source import KafkaSource
-from sluice.worker.scanning import PartitionScan, ScanCallbacks, run_scans
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, WantedBatches
 from tests.integration.support.replay import JANUARY_2013, make_topic, on_kafka, producer, read_back
 from tests.simulation.bucket import MemoryBucket

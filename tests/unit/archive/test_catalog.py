@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from sluice.archive import commit_tree, listings
+from sluice.archive import commit_tree, replacement_chunk_lists
 from sluice.archive.catalog import MAX_OFFSET
 from sluice.archive.chain import commit_name, summary_name
 from sluice.archive.documents import encode_commit
@@ -223,7 +223,7 @@ async def test_a_pack_that_was_overwritten_or_hidden_is_read_by_its_version():
 
 
 async def test_a_listing_of_many_pages_replaces_a_key_twice_and_the_old_keys_can_go(monkeypatch):
-    monkeypatch.setattr(listings, "_PAGE_CHUNKS", 2)
+    monkeypatch.setattr(replacement_chunk_lists, "_PAGE_CHUNKS", 2)
     archive = await archive_orders(5)
     first = archive.head.chunks[0].key
     second = await archive.replace_key(first)

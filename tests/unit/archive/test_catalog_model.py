@@ -14,7 +14,7 @@ from sluice.archive.points import assess_topic
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, KeyId, PartitionId
 from sluice.plan.archive.expiry import plan_expiry
-from sluice.plan.archive.stay_limits import StayLimits
+from sluice.plan.archive.retention_beyond_keep import StayLimits
 from tests.support.archives import ArchiveBuilder, ArchivedRecord, parse_batches
 from tests.support.independent_reader import IndependentReader
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sluice.archive.commit_times import explain_misdated_commit, find_last_commit_to_lock, find_last_old_commit
+from sluice.archive.future_dated_commits import explain_misdated_commit, find_last_commit_to_lock, find_last_old_commit
 from sluice.archive.store import DAY_MS
 from tests.support.archives import ArchiveBuilder
 

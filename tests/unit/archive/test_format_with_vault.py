@@ -15,8 +15,8 @@ import pytest
 
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import ArchiveKeyError
+from sluice.archive.reencryption import remove_erased_records
 from sluice.archive.repository import ArchiveRepository
-from sluice.archive.rewriting import remove_erased_records
 from sluice.archive.store import DAY_MS
 from sluice.archive.verify import verify_archive
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline

@@ -8,9 +8,9 @@ import random
 
 import pytest
 
-from sluice.archive import grants
+from sluice.archive import replay_read_grants
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.grants import (
+from sluice.archive.replay_read_grants import (
     MOST_BYTES,
     ArchiveGrant,
     GrantTooLargeError,
@@ -74,8 +74,8 @@ async def test_each_of_a_thousand_partitions_gets_as_many_chunks_as_the_others(a
 async def test_a_partition_far_ahead_gets_its_turn_beside_one_that_stands(
     archive: FilledArchive, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(grants, "_LONGEST_WINDOW", 4)
-    monkeypatch.setattr(grants, "_PASSED_OVER", 3)
+    monkeypatch.setattr(replay_read_grants, "_LONGEST_WINDOW", 4)
+    monkeypatch.setattr(replay_read_grants, "_PASSED_OVER", 3)
     for pack in make_packs([ONE, TWO], 30):
         await archive.commit(pack)
     made = await grant(archive, WantedRanges({ONE: (0, 300), TWO: (205, 300)}))
@@ -115,8 +115,8 @@ async def test_a_window_reaches_over_a_gap_at_the_archives_end_and_moves_with_th
 async def test_a_range_to_be_scanned_is_granted_whole_or_refused_at_planning(
     archive: FilledArchive, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(grants, "_LONGEST_WINDOW", 2)
-    monkeypatch.setattr(grants, "MOST_CHUNKS", 8)
+    monkeypatch.setattr(replay_read_grants, "_LONGEST_WINDOW", 2)
+    monkeypatch.setattr(replay_read_grants, "MOST_CHUNKS", 8)
     await archive.commit(*make_packs([ONE], 10))
     await require_one_grant(archive.repository, {ONE: (0, 60)})
     with pytest.raises(GrantTooLargeError, match="Choose a shorter range"):

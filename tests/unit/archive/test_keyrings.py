@@ -17,7 +17,7 @@ from sluice.archive.keyrings import CACHE_MS, Keyrings
 from sluice.archive.root_keys import RootKey, SecretRootKey, compute_fingerprint
 from sluice.archive.store import DAY_MS, BucketLock
 from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from tests.simulation.bucket import MemoryBucket, MemoryVault, make_root_key
 
 NOON = int(datetime(2027, 1, 30, 12, tzinfo=UTC).timestamp()) * 1000

@@ -18,7 +18,9 @@ import pytest
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
 from sluice.browse import credentials
-from sluice.browse.access import (
+from sluice.browse.cluster_and_topic_lookup import require_same_kafka
+from sluice.browse.session import BrowseError, NoRouteError, NoUserError
+from sluice.browse.user_secret_access import (
     KafkaAction,
     KafkaNeed,
     list_usable_users,
@@ -26,8 +28,6 @@ from sluice.browse.access import (
     locate_topic,
     open_session,
 )
-from sluice.browse.places import require_same_kafka
-from sluice.browse.session import BrowseError, NoRouteError, NoUserError
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import ForbiddenError, UnavailableError
 from sluice.manifests.client_config import user_secret

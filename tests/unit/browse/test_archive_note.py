@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from sluice.api.objects import clusters_of
-from sluice.browse.places import TopicPlace
-from sluice.browse.search_context import SearchContext
+from sluice.browse.cluster_and_topic_lookup import TopicPlace
+from sluice.browse.search_topic_sampling import SearchContext
 from sluice.plan.browse.decoding import RecordSchemas
 from sluice.plan.browse.search_progress import SearchProgress
 from sluice.plan.browse.search_range import ResolvedRange

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from random import Random
 
 from sluice.browse.search import _group_candidates, _list_needles
-from sluice.browse.search_judge import JudgedRecords, RecordJudge
+from sluice.browse.search_record_matching import JudgedRecords, RecordJudge
 from sluice.kafka.records.batch import split_batches
+from sluice.kafka.records.byte_prefilter import RecordSieve
 from sluice.kafka.records.records import Record, content_of, write_batch
-from sluice.kafka.records.sieve import RecordSieve
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.schema.schema import Schema

@@ -25,16 +25,16 @@ from google.protobuf.message_factory import GetMessageClass
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.browse.search import _group_candidates, _list_needles
-from sluice.browse.search_judge import RecordJudge
+from sluice.browse.search_record_matching import RecordJudge
 from sluice.cli.browse.record_output import RecordPrinter
 from sluice.cli.browse.search import _quote
 from sluice.cli.main import app
 from sluice.cli.replay import create
 from sluice.engine.replay.assignment import build_record_rules
 from sluice.kafka.records.batch import split_batches
+from sluice.kafka.records.byte_prefilter import RecordSieve
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.records import Record, content_of, varint, write_batch
-from sluice.kafka.records.sieve import RecordSieve
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputFlags, RecordParser
@@ -44,7 +44,7 @@ from sluice.plan.browse.search_progress import SearchProgress, list_replay_flags
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.schema.schema import Schema, compile_schema
-from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 from sluice.worker.selection.expression_match import ExpressionMatcher
 from sluice.worker.selection.key_and_header_match import RecordMatcher
 from tests.unit.schema.avro_drawing import LOGICAL, PLAIN, SchemaDrawing, name_of, parse_plainly, write

@@ -10,7 +10,7 @@ from sluice.browse.schemas import find_topic_schemas
 from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.schema.compatibility import hash_text
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 from tests.support.schema_registry import StandInRegistry, serve
 
 FOLLOW = {"format": "Avro", "framing": "Confluent", "keyFraming": "Confluent", "registry": "Follow"}

@@ -16,8 +16,8 @@ from sluice.cel.expressions import compile_cel, compile_cel_value
 from sluice.cel.operations import NotEvaluatedError
 from sluice.schema.avro import AvroSchema
 from sluice.schema.protobuf import ProtobufSchema
+from sluice.schema.schema_text_and_versions import SchemaText
 from sluice.schema.tagged_values import AvroEnum, ProtobufEnum
-from sluice.schema.texts import SchemaText
 from sluice.schema.time_units import TimeCount
 
 PROTO = """

@@ -7,7 +7,7 @@ import pytest
 
 from sluice.cel.schema_check import ValueSchemas, check_id_field, check_migration, check_selection
 from sluice.schema.schema import Schema
-from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 from tests.unit.cel.typed_orders import AVRO, JSON, PROTOBUF, make_closed, make_record
 
 SCHEMAS = {"Avro": AVRO, "Protobuf": PROTOBUF, "JSON": JSON, "none": None}

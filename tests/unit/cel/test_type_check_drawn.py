@@ -16,9 +16,9 @@ from sluice.cel.expressions import VARIABLES, compile_cel, compile_cel_value
 from sluice.cel.operations import NotEvaluatedError
 from sluice.cel.parser import CelParser
 from sluice.cel.type_check import FixedResult, find_type_mistakes
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.schema import compile_schema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 from sluice.schema.value_types import NULL, find_value_types
 from tests.unit.cel.typed_orders import PROTOBUF
 from tests.unit.schema import test_json_properties as json_drawing

@@ -12,7 +12,7 @@ from sluice.api.objects import key_of
 from sluice.cli.main import app
 from sluice.engine.runtime.index import Index
 from sluice.handlers import approvals, holds, users
-from sluice.handlers.dispatch import Dispatcher
+from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.handlers.kinds import validate
 from sluice.plan.manifest_check import store_manifest
 from tests.integration.crds.objects import GOOD, POOL, changed

@@ -44,8 +44,8 @@ def test_the_command_of_an_archive_writers_job_starts_the_writer(monkeypatch, bu
 @pytest.mark.parametrize(
     ("command", "own_module", "other_module"),
     [
-        ("archive-worker --topics t", "sluice.worker.archiver.session", "sluice.worker.assignment"),
-        ("replay-worker --shard 0", "sluice.worker.assignment", "sluice.worker.archiver.session"),
+        ("archive-worker --topics t", "sluice.worker.archiver.fetch_and_commit_loop", "sluice.worker.assignment"),
+        ("replay-worker --shard 0", "sluice.worker.assignment", "sluice.worker.archiver.fetch_and_commit_loop"),
     ],
 )
 def test_a_worker_loads_only_its_own_code_and_exits_if_its_plan_is_missing(tmp_path, command, own_module, other_module):

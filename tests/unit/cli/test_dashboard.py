@@ -21,21 +21,21 @@ from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStat
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_target import Target
-from sluice.browse import search_context
+from sluice.browse import search_topic_sampling
 from sluice.browse.search import SearchProgress, SearchStep
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli import dashboard
 from sluice.cli.dashboard import kafka_routes, replay_routes
-from sluice.cli.dashboard.answers import encode_answer
-from sluice.cli.dashboard.forms import CopyForm, build_manifest
-from sluice.cli.dashboard.guards import TOKEN_HEADER
 from sluice.cli.dashboard.manual import RUNBOOKS, find_advice, find_runbook, read_manual
 from sluice.cli.dashboard.match_times import MatchTimes
 from sluice.cli.dashboard.object_routes import ObjectRoutes, summarise_archive
+from sluice.cli.dashboard.replay_form import CopyForm, build_manifest
+from sluice.cli.dashboard.request_authentication import TOKEN_HEADER
+from sluice.cli.dashboard.requests_and_responses import encode_answer
 from sluice.cli.dashboard.selection_summary import summarise_selection
 from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
-from sluice.cli.dashboard.trouble_routes import TroubleRoutes
+from sluice.cli.dashboard.troubleshooting_routes import TroubleRoutes
 from sluice.kafka.errors import KafkaError, error_from_code
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.raw_record import RawRecord
@@ -43,7 +43,7 @@ from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from sluice.plan.replay.planning.target import explain_refused_target
-from sluice.plan.replay.reports import _TRY_AGAIN
+from sluice.plan.replay.status_messages import _TRY_AGAIN
 
 PAGE = Path(dashboard.__file__).parent / "page"
 COPY = {"namespace": "shop", "cluster": "shop/demo", "topic": "orders", "target": "again", "name": "night"}
@@ -393,8 +393,8 @@ async def test_a_search_takes_a_binary_key_as_it_is_shown_and_says_what_it_saw_i
     monkeypatch.setattr(kafka_routes, "open_session", lambda *_: nullcontext(KafkaSession(None, "User shop/reader")))
     monkeypatch.setattr(kafka_routes, "resolve_range", resolve)
     monkeypatch.setattr(kafka_routes, "search_topic", find_nothing)
-    monkeypatch.setattr(search_context, "resolve_range", resolve)
-    monkeypatch.setattr(search_context, "sample_records", sample)
+    monkeypatch.setattr(search_topic_sampling, "resolve_range", resolve)
+    monkeypatch.setattr(search_topic_sampling, "sample_records", sample)
     last = json.loads((await ask("/api/search", COPY | {"key": "0x0011"}))[1].splitlines()[-1])
     assert "look like 0x0005" in last["notes"][0]
     manifest = build_manifest(CopyForm.model_validate(COPY | {"key": "0x0011"} | last["replay"]))

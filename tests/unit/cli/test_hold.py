@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import parse
-from sluice.cli import hold as hold_command
-from sluice.cli.hold import run_release
+from sluice.cli import hold_list_and_release as hold_command
+from sluice.cli.hold_list_and_release import run_release
 
 PRESENT = "topic orders keeps all records until this hold is released"
 LOSS = "Within minutes after a topic's last hold ends, Kafka deletes records older than 7 days"

@@ -8,8 +8,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from sluice.api.objects import parse
-from sluice.cli import user_keys
-from sluice.cli.user_keys import describe_confirmed, request_new_keys
+from sluice.cli import user_rotate_and_revoke
+from sluice.cli.user_rotate_and_revoke import describe_confirmed, request_new_keys
 from sluice.plan.times import format_time
 from tests.unit.engine.user.users import (
     USER_KEY,
@@ -78,8 +78,8 @@ async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_us
         annotate_user(world, "revoke", annotations["sluice.dev/revoke"])
         await reconcile_user(world)
 
-    monkeypatch.setattr(user_keys, "annotate_resource", annotate)
-    monkeypatch.setattr(user_keys, "_cluster", AsyncMock(return_value=None))
+    monkeypatch.setattr(user_rotate_and_revoke, "annotate_resource", annotate)
+    monkeypatch.setattr(user_rotate_and_revoke, "_cluster", AsyncMock(return_value=None))
     kube = world.context.kube
     assert await request_new_keys(kube, parse(world.get(USER_KEY)), "", 60, revoke=True) == code
     assert told in "".join(capsys.readouterr())

@@ -19,9 +19,9 @@ from sluice.cel.operations import NotEvaluatedError
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
 from sluice.schema.schema import Schema, VersionMapping, compile_schema
-from sluice.worker.selection.conversion import RecordConverter
 from sluice.worker.selection.expression_match import ExpressionMatcher
 from sluice.worker.selection.record_rules import ExpressionRule
+from sluice.worker.selection.schema_conversion import RecordConverter
 from tests.unit.kafka.records.test_batches import built, only
 from tests.unit.worker.selection.values import encode, order
 

@@ -21,7 +21,7 @@ from sluice.engine.erasure.audit import audit_erasure_result
 from sluice.engine.hold.audit import audit_hold_start
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.user import login_audit
-from sluice.engine.window.journal import WindowJournal
+from sluice.engine.window.ledger_and_audit_entries import WindowJournal
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from sluice.engine.runtime.resync import Resync
-from sluice.handlers import dispatch
+from sluice.handlers import index_and_admission_dispatch
 from sluice.handlers.admission_server import VALIDATION_PATHS, make_review_callback
 from sluice.kube.errors import InvalidError
 from sluice.plan.admission_review import AdmissionVerdict
@@ -65,7 +65,7 @@ async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tel
     }
     world.store(cluster)
     nobody, index = Mock(), world.context.index
-    edge = dispatch.Dispatcher(
+    edge = index_and_admission_dispatch.Dispatcher(
         index, nobody, nobody, Resync(world.context.kube, index, nobody, namespaces=(), interval=600)
     )
     classed = {**topic("a"), "spec": {"clusterRef": {"name": "demo"}, "retention": {"class": "new"}}}
@@ -75,7 +75,9 @@ async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tel
     assert (await answer(edge, object=classed))["allowed"]
 
 
-async def test_a_dry_run_is_only_warned_of_other_objects(world: World, edge: dispatch.Dispatcher) -> None:
+async def test_a_dry_run_is_only_warned_of_other_objects(
+    world: World, edge: index_and_admission_dispatch.Dispatcher
+) -> None:
     world.context.index.put(body("Topic", "a.b"))
     colliding = body("Topic", "a_b", creationTimestamp="2027-01-01T00:00:00Z")
     refusal = (await answer(edge, object=colliding))["status"]["message"]
@@ -89,7 +91,7 @@ async def test_a_dry_run_is_only_warned_of_other_objects(world: World, edge: dis
 
 
 async def test_a_dry_run_that_is_reviewed_twice_gets_each_warning_once(
-    world: World, edge: dispatch.Dispatcher, calls: Mock
+    world: World, edge: index_and_admission_dispatch.Dispatcher, calls: Mock
 ) -> None:
     calls.refresh_object.return_value = True
     world.context.index.put(body("Topic", "a.b"))

@@ -15,7 +15,7 @@ from sluice.handlers import admission
 from sluice.handlers.approvals import check_approver, guard_restore, record_control_user
 from sluice.kube.errors import UnavailableError
 from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY
-from sluice.plan.replay.control import STEERED_BY
+from sluice.plan.replay.suspend_resume_cancel import STEERED_BY
 
 FORGED = json.dumps([{"user": "eve", "planHash": "aaa", "at": "2026"}])
 

@@ -13,7 +13,7 @@ from kopf._core.actions.invocation import invoke
 
 from sluice.api.objects import Key
 from sluice.handlers.admission import record_requester
-from sluice.handlers.dispatch import Dispatcher
+from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.handlers.kinds import validate
 from sluice.plan.admission_review import AdmissionVerdict
 from sluice.plan.approval import REQUESTED_BY

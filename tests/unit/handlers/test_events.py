@@ -12,7 +12,7 @@ from kopf._cogs.structs.references import Resource
 from kopf._core.reactor import processing
 
 import sluice.handlers
-from sluice.handlers import event_delivery
+from sluice.handlers import kopf_event_shortcut
 
 TOPICS = Resource(group="sluice.dev", version="v1alpha1", plural="topics", kind="Topic", preferred=True)
 PODS = Resource(group="", version="v1", plural="pods", kind="Pod", preferred=True)
@@ -30,7 +30,7 @@ async def _passed_on(registry: kopf.OperatorRegistry, resource: Resource) -> lis
         broker_fencer=SimpleNamespace(on_pod_event=lambda _: called.append("seen")),
     )
     event: Any = {"type": "ADDED", "object": {}}
-    await event_delivery.deliver_event(
+    await kopf_event_shortcut.deliver_event(
         registry=registry, memobase=memo, resource=resource, raw_event=event, settings=None
     )
     return called
@@ -55,7 +55,7 @@ async def test_a_handler_that_fails_is_logged_and_holds_up_no_other(caplog: pyte
         reached.append(event["type"])
 
     event: Any = {"type": "DELETED", "object": {}}
-    await event_delivery.deliver_event(registry=registry, memobase=None, resource=TOPICS, raw_event=event)
+    await kopf_event_shortcut.deliver_event(registry=registry, memobase=None, resource=TOPICS, raw_event=event)
     assert reached == ["DELETED"]
     assert "broken" in caplog.text
 
@@ -63,13 +63,13 @@ async def test_a_handler_that_fails_is_logged_and_holds_up_no_other(caplog: pyte
 def test_kopf_gives_what_is_needed_to_whatever_stands_in_its_place(monkeypatch: pytest.MonkeyPatch) -> None:
     needed = {
         name
-        for name, one in inspect.signature(event_delivery.deliver_event).parameters.items()
+        for name, one in inspect.signature(kopf_event_shortcut.deliver_event).parameters.items()
         if one.kind is one.KEYWORD_ONLY
     }
     assert needed <= inspect.signature(processing.process_resource_event).parameters.keys()
     monkeypatch.setattr(processing, "process_resource_event", processing.process_resource_event)
-    event_delivery.install_event_delivery()
-    assert processing.process_resource_event is event_delivery.deliver_event  # type: ignore[comparison-overlap]
+    kopf_event_shortcut.install_event_delivery()
+    assert processing.process_resource_event is kopf_event_shortcut.deliver_event  # type: ignore[comparison-overlap]
 
 
 def test_no_handler_needs_more_than_events() -> None:

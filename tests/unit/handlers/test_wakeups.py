@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from sluice.handlers.dispatch import Dispatcher
+from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from tests.unit.engine.world import World
 from tests.unit.handlers.watch_events import Send, body
 

@@ -9,7 +9,7 @@ import pytest
 from kafka.protocol.consumer import OffsetCommitResponse
 from kafka.protocol.producer import TxnOffsetCommitRequest, TxnOffsetCommitResponse
 
-from sluice.journal.positions import recommit_positions
+from sluice.journal.replay_positions import recommit_positions
 from sluice.kafka.replay_positions import Position, ShardTransactions
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts, invalid_sample, limit_samples

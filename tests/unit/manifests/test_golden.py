@@ -13,7 +13,7 @@ from sluice.api.cluster import Jvm, NodePool, PodTemplate, Role, Storage
 from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.api.listener import ExternalTrafficPolicy, GatewayReference, Listener, ListenerType, TlsRoute
 from sluice.api.user import AuthenticationType
-from sluice.manifests import names, node_files, protection, routes, services, statefulset
+from sluice.manifests import names, node_files, pdb_and_network_policies, services, statefulset, tls_routes
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import NodeFileSources, volume_claim
@@ -116,7 +116,7 @@ def configuration(node: Node) -> Body:
 
 def policy(peers: list[dict[str, Any]]) -> Body:
     allowed = [NetworkPolicyPeer.model_validate(peer) for peer in peers]
-    return protection.network_policy(
+    return pdb_and_network_policies.network_policy(
         "demo",
         "here",
         operator_namespace="sluice-system",
@@ -141,10 +141,10 @@ CASES: dict[str, list[Body]] = {
     ],
     "routes": [
         *services.listener_services("demo", "here", [ROUTED], [COMBINED], OWNER, {}),
-        *routes.tls_routes("demo", "here", [*LISTENERS, ROUTED], [COMBINED], OWNER, "gateway.networking.k8s.io/v1"),
+        *tls_routes.tls_routes("demo", "here", [*LISTENERS, ROUTED], [COMBINED], OWNER, "gateway.networking.k8s.io/v1"),
     ],
     "protection": [
-        protection.disruption_budget("demo", "here", OWNER, evictable=True),
+        pdb_and_network_policies.disruption_budget("demo", "here", OWNER, evictable=True),
         policy([]),
         policy([{"podSelector": {"matchLabels": {"app": "shop"}}}]),
     ],
@@ -248,7 +248,7 @@ def test_the_longest_names_still_fit_a_label() -> None:
 
 def test_further_peers_of_the_operator_are_admitted_wherever_its_pods_are() -> None:
     machines, clients = {"ipBlock": {"cidr": "10.0.0.0/16"}}, {"podSelector": {}}
-    internal, listeners, _ = protection.network_policy(
+    internal, listeners, _ = pdb_and_network_policies.network_policy(
         "demo",
         "here",
         operator_namespace="sluice-system",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sluice.manifests.placement_records import placements_record, recorded_broker, recorded_placements
+from sluice.manifests.lost_broker_replica_records import placements_record, recorded_broker, recorded_placements
 
 TOPICS = {"orders": {0: (3, 1), 7: (2, 3)}}
 

@@ -1,6 +1,6 @@
 """The verdicts on features, where a trial couldn't be made or a topic of Sluice's is unsafe."""
 
-from sluice.plan.capabilities import CapabilityTrial, KafkaSurvey, assess_capabilities
+from sluice.plan.external_kafka_capabilities import CapabilityTrial, KafkaSurvey, assess_capabilities
 from sluice.plan.required_kafka_requests import NEEDS, KafkaOffer
 
 EVERYTHING = KafkaOffer({name: 99 for needs in NEEDS.values() for name in (*needs.requests, "Metadata")})

@@ -7,7 +7,7 @@ from sluice.api.topic import TopicSpec
 from sluice.plan.kafka_types import AclBinding, Broker, ConfigValue, PartitionDescription, TopicDescription
 from sluice.plan.read_only import describe_pending_changes, says_read_only, user_changes, withhold_topic_changes
 from sluice.plan.topic.changes import ObservedTopic, plan_topic
-from sluice.plan.user.changes import AclChanges
+from sluice.plan.user.acl_and_quota_changes import AclChanges
 
 BROKERS = [Broker(id=number, host=f"kafka-{number}", port=9092, rack=None) for number in range(3)]
 

@@ -19,8 +19,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.schema.avro import AvroSchema
-from sluice.schema.compiled import MisfitError
-from sluice.schema.texts import SchemaText
+from sluice.schema.format_interface import MisfitError
+from sluice.schema.schema_text_and_versions import SchemaText
 
 Typed = tuple[Any, st.SearchStrategy[Any]]
 """A schema, and values of it."""

@@ -15,8 +15,8 @@ from fastavro.read import SchemaResolutionError
 
 from sluice.kafka.records.avro_batches import convert_payloads, read_payloads, validate_payloads
 from sluice.kafka.records.codec import ByteRanges
-from sluice.schema.avro_plan import AvroPlan
-from sluice.schema.compiled import ChangeVerdict, MisfitError
+from sluice.schema.avro_native_conversion_steps import AvroPlan
+from sluice.schema.format_interface import ChangeVerdict, MisfitError
 from tests.unit.schema.avro_drawing import SEEDS, SchemaDrawing, name_of, parse_plainly, write
 from tests.unit.schema.test_avro import avro, misfit, number
 

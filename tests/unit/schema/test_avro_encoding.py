@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from tests.unit.schema.test_avro import LIST, MOMENT, avro, encoded
 from tests.unit.schema.test_avro_versions import decimal, long, order, state
 

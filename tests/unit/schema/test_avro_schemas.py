@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.schema.avro import AvroSchema
-from sluice.schema.compiled import MisfitError
-from sluice.schema.texts import SchemaText
+from sluice.schema.format_interface import MisfitError
+from sluice.schema.schema_text_and_versions import SchemaText
 from tests.unit.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, misfit, number, read
 
 

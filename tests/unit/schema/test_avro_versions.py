@@ -12,8 +12,8 @@ from sluice.kafka.records.avro_batches import convert_payloads, read_payloads
 from sluice.kafka.records.codec import ByteRanges
 from sluice.kafka.records.columns import TooMuchError
 from sluice.schema.avro import AvroSchema
-from sluice.schema.compiled import MisfitError
-from sluice.schema.texts import SchemaText
+from sluice.schema.format_interface import MisfitError
+from sluice.schema.schema_text_and_versions import SchemaText
 from tests.unit.schema.test_avro import LIST, avro, doubling, encoded, misfit, number, read
 
 

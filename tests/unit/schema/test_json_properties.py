@@ -12,7 +12,7 @@ from typing import Any
 import jsonschema_rs
 
 from sluice.schema.json_schema import JsonSchema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 
 PAIRS = int(os.environ.get("SLUICE_TEST_SCHEMAS", "600"))
 DRAFTS = [f"http://json-schema.org/draft-0{number}/schema#" for number in (4, 6, 7)]

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from sluice.schema import child_process, json_formulas
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.json_schema import JsonSchema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 
 DRAFT_4, DRAFT_7 = ({"$schema": f"http://json-schema.org/draft-0{number}/schema#"} for number in (4, 7))
 TEXT, INTEGER = {"type": "string"}, {"type": "integer"}

@@ -18,10 +18,10 @@ from google.protobuf.message_factory import GetMessageClass
 
 from sluice.cel.expressions import compile_cel, compile_cel_value
 from sluice.schema import protobuf_files
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.protobuf import ProtobufSchema
 from sluice.schema.protobuf_comparison import MessageComparison
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 
 PROTO3 = 'syntax = "proto3"; package shop; '
 MONEY = PROTO3 + "message Money { int64 cents = 1; }"

@@ -11,9 +11,9 @@ from typing import Any
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from google.protobuf.message_factory import GetMessageClass
 
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.protobuf import ProtobufSchema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 
 PAIRS = int(os.environ.get("SLUICE_TEST_SCHEMAS", "600"))
 AT_ONCE = 300

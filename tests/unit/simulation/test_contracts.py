@@ -8,18 +8,18 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.cel import corrections, type_rules
+from sluice.cel import expression_fix_suggestions, type_rules
 from sluice.engine.erasure import observation
 from sluice.engine.topic import delivery as sampling
-from sluice.engine.topic import log_tally
+from sluice.engine.topic import record_batch_statistics
 from sluice.engine.topic import schemas as schema_step
-from sluice.kafka.registry_pace import RegistryPace
 from sluice.kafka.schema_registry import RegistryClient
+from sluice.kafka.schema_registry_rate_limit import RegistryPace
 from sluice.plan.replay.planning import delivery
 from sluice.plan.schema import compatibility
 from sluice.plan.topic.partitioners import DeliveryVerdict
 from sluice.schema import avro_encoding
-from sluice.schema.versions import VersionFinder
+from sluice.schema.record_schema_version_lookup import VersionFinder
 from tests.simulation.history import story
 from tests.simulation.simulation import ViolationError
 from tests.simulation.subjects.cluster import CLUSTER_REF
@@ -147,7 +147,7 @@ async def _read_after_deleting(client, subject, read=RegistryClient.read_subject
     return await read(client, subject)
 
 
-def _keep_aborted(batches, aborted, keep=log_tally._keep_committed):
+def _keep_aborted(batches, aborted, keep=record_batch_statistics._keep_committed):
     return keep(batches, ())
 
 
@@ -163,7 +163,12 @@ _DEFECTS = {
         lambda *_: False,
         _try("value.id == 17.0 && value.amount > 1"),
     ),
-    "a refusal has the expression": (corrections, "find_nearest", lambda *_: None, _try("value.status != 'SHIPED'")),
+    "a refusal has the expression": (
+        expression_fix_suggestions,
+        "find_nearest",
+        lambda *_: None,
+        _try("value.status != 'SHIPED'"),
+    ),
     "no record is misread": (VersionFinder, "find", _find_current_version, _replay_across_reordered_symbols("select")),
     "a converted record means": (
         VersionFinder,
@@ -181,7 +186,12 @@ _DEFECTS = {
     "Sluice deletes no subject": (RegistryClient, "read_subject", _read_after_deleting, _change_to("noted")),
     "Sluice waits after status 429": (RegistryPace, "_pause", lambda *_: None, _exhaust_limit),
     "conditions stay as they are": (schema_step, "_PATIENCE", timedelta(0), _exhaust_limit),
-    "a condition claims no more": (log_tally, "_keep_committed", _keep_aborted, _sample("aborted", "declared")),
+    "a condition claims no more": (
+        record_batch_statistics,
+        "_keep_committed",
+        _keep_aborted,
+        _sample("aborted", "declared"),
+    ),
     "a writer that doesn't fit is told": (sampling, "assess_writers", lambda *_: _KEPT, _sample("Plain", "declared")),
     "a misplaced key is told": (sampling, "assess_keys", lambda *_: _KEPT, _sample("Idempotent", "CRC32")),
     "a repair puts each key": (delivery, "choose_partitioners", lambda *_: {}, _repair("CRC32", "ExactlyOnce")),

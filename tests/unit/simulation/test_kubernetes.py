@@ -8,7 +8,7 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
-from sluice.engine.runtime.served_crds import await_crds
+from sluice.engine.runtime.outdated_crd_detection import await_crds
 from sluice.kube.errors import ForbiddenError, UnavailableError
 from sluice.manifests.hold_policy import hold_policy
 from tests.simulation.kubernetes import OPERATOR, WEBHOOK_CONFIGURATION, ApiServer, KubectlError, cel, chart

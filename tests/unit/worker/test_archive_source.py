@@ -23,8 +23,8 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.plan.archive.commits import Chunk, Gap, GapCause, PartitionId
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.bookmarks import translate_bookmark
 from sluice.plan.replay.position.offset_metadata import Counts, bookmarks_of
+from sluice.plan.replay.position.source_target_offset_mapping import translate_bookmark
 from sluice.schema.schema import VersionMapping
 from sluice.worker import archive_chunks, archive_source
 from sluice.worker.archive_chunks import PackReader
@@ -242,7 +242,7 @@ async def test_a_gap_ends_the_replay_unless_it_is_to_be_skipped(source: Archived
 async def test_it_follows_its_window_and_waits_at_its_end(
     source: ArchivedSource, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sluice.archive.grants._LONGEST_WINDOW", 5)
+    monkeypatch.setattr("sluice.archive.replay_read_grants._LONGEST_WINDOW", 5)
     await source.store(0, END)
     fetches = source.brokers.count(FetchRequest)
     async with source.running():

@@ -9,8 +9,12 @@ import pytest
 from kafka.protocol.producer import EndTxnRequest, ProduceRequest, TxnOffsetCommitRequest
 
 from sluice.kafka.replay_positions import Position
-from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS, choose_bookmarks, translate_bookmark
 from sluice.plan.replay.position.offset_metadata import NUMBERS, Counts, PartitionOwner, bookmarks_of
+from sluice.plan.replay.position.source_target_offset_mapping import (
+    MOST_BOOKMARKS,
+    choose_bookmarks,
+    translate_bookmark,
+)
 from sluice.worker import lifecycle
 from sluice.worker.assignment import ArchiveReading, Assignment
 from sluice.worker.errors import BadPlanError

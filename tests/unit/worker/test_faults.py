@@ -23,12 +23,12 @@ from kafka.protocol.producer import (
 
 from sluice.kafka.record_errors import DeniedError, FencedError, PositionLostError, RefusedError
 from sluice.plan.replay.position.offset_metadata import Counts, pause_of
-from sluice.worker import credential_renewal, lifecycle, session
+from sluice.worker import copy_loop, credential_renewal, lifecycle
 from sluice.worker.assignment import Slice, WorkerLimits
 from sluice.worker.errors import RangeLostError
 from sluice.worker.lifecycle import Retries
 from sluice.worker.pace import pauses, rate
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.process import Worker
 from tests.simulation.kafka.listeners import Lost
@@ -316,7 +316,7 @@ async def test_while_it_waits_for_the_time_of_its_next_records_no_transaction_is
     version: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(rate, "_REREAD_SECONDS", 0.0)
-    monkeypatch.setattr(session, "_LONGEST_WAIT", 0.05)
+    monkeypatch.setattr(copy_loop, "_LONGEST_WAIT", 0.05)
     pace = tmp_path / "pace.json"
     pace.write_text(Rates(original=Rhythm()).to_json())
     async with Brokers(transaction_version=version) as brokers:

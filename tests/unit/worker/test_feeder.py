@@ -12,11 +12,11 @@ from sluice.kafka.records.compression import ZSTD
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import WorkerLimits
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.rate import RateLimit, Rates
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.read_ahead import Feeder
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.source import FetchedBatches
 from tests.unit.kafka.records.test_batches import built
 from tests.unit.worker.copying import ROUTE, SOURCE

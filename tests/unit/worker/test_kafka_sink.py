@@ -12,7 +12,7 @@ from sluice.worker.assignment import Assignment, KafkaAccess, WorkerLimits
 from sluice.worker.kafka_sink import BrokerLink, KafkaSink, SendWindow, TargetPartition, _Leader
 from sluice.worker.pace.rate import RateLimit, Rates
 from sluice.worker.partition import BatchDestination, DeadLetterOutbox, PartitionCopy
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.selected_batches import NOTHING, DeadLetterBatch, OutputBatch
 from tests.unit.worker.copying import ROUTE, SOURCE, TARGET
 

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from sluice.kafka.record_errors import DeniedError, PositionLostError
-from sluice.worker import lifecycle, session
+from sluice.worker import copy_loop, lifecycle
 from sluice.worker.kafka_sink import KafkaSink
 from tests.unit.worker.copying import SMALL, SOURCE, VALUES, Brokers, assignment, run
 
@@ -35,7 +35,7 @@ async def test_a_target_that_was_slow_to_open_is_no_stall_of_the_copy(monkeypatc
         waited += SMALL.stall_seconds + 1
 
     monkeypatch.setattr(KafkaSink, "start", start_slowly)
-    monkeypatch.setattr(session, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + waited))
+    monkeypatch.setattr(copy_loop, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + waited))
     async with Brokers() as brokers:
         await run(brokers)
         assert brokers.values == VALUES

@@ -10,7 +10,7 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Partitioning
 from sluice.worker.kafka_sink import explain_refused_batch
 from sluice.worker.partition import PartitionCopy
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
 from tests.simulation.kafka import NewRecord

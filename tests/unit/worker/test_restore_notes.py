@@ -4,7 +4,7 @@ import re
 
 from sluice.kafka.replay_positions import Position
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.replay.position.restore_note import DamagedRange, RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import DamagedRange, RestoreNote
 
 
 def test_a_note_is_in_a_field_that_release_0_3_knows_so_that_a_rollback_keeps_counts_and_bookmarks():

@@ -11,19 +11,19 @@ from pathlib import Path
 from typing import Final
 
 from sluice.archive.errors import ArchiveError
-from sluice.archive.left_out_objects import select_numbered
 from sluice.archive.maintenance import describe_verification
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, SecretRootKey, VaultAddress, VaultRootKey
 from sluice.archive.store import BucketAddress, open_store
+from sluice.archive.undecryptable_objects import select_numbered
 from sluice.archive.verify import verify_archive
 from sluice.cli.archive.commands import BucketFlags
-from sluice.cli.archive.terminal import INCOMPLETE, print_note
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.archive.stderr_notes import INCOMPLETE, print_note
 from sluice.cli.printing import format_output
 from sluice.cli.progress import ProgressBar
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.plan.archive.repairs import describe_repairs
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.text import format_count
 
 BucketWork = Callable[[ArchiveRepository], Awaitable[int]]

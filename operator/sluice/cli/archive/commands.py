@@ -7,7 +7,6 @@ from typing import Annotated, NamedTuple
 
 import typer
 
-from sluice.cli.kubectl_flags import PlainCommand, fail
 from sluice.cli.options import (
     Context,
     ManifestFormat,
@@ -18,6 +17,7 @@ from sluice.cli.options import (
     add_commands,
     add_group,
 )
+from sluice.cli.usage_errors_and_suggestions import PlainCommand, fail
 
 ArchiveName = Annotated[str, typer.Argument(metavar="ARCHIVE", help="The Archive: NAME, or NAMESPACE/NAME.")]
 RootKeyFiles = Annotated[
@@ -72,7 +72,7 @@ def show(archive: ArchiveName, output: Output = None, namespace: Namespace = Non
     Exits with code 1 if the Archive isn't ready, can't be read, or is damaged. Exits with code 3 if it isn't archiving
     all the topics that it should.
     """
-    from sluice.cli.archive.control import run_show
+    from sluice.cli.archive.show_and_verify import run_show
 
     if "://" in archive:
         fail(
@@ -120,7 +120,7 @@ def verify(
             " an Archive. Remove the flag",
             2,
         )
-    from sluice.cli.archive.control import run_verify
+    from sluice.cli.archive.show_and_verify import run_verify
 
     raise typer.Exit(run_verify(archive, output.value if output else None, timeout, namespace, context))
 

@@ -19,15 +19,15 @@ from sluice.archive.repository import ArchiveRepository
 from sluice.archive.summaries import ArchivedTopic
 from sluice.browse.reading import build_record
 from sluice.cli.archive.bucket import BucketWork
-from sluice.cli.archive.terminal import INCOMPLETE, print_note
+from sluice.cli.archive.stderr_notes import INCOMPLETE, print_note
 from sluice.cli.browse.record_output import RecordPrinter, format_entry
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_table, join_sections
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.records.records import Record
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.archive.health import GAP_CAUSES
-from sluice.plan.bounds import EARLIEST, LATEST, names_snapshot, parse_copy_bound
 from sluice.plan.browse.decoding import RecordDecoder, format_timestamp
+from sluice.plan.replay_range_parsing import EARLIEST, LATEST, names_snapshot, parse_copy_bound
 from sluice.plan.text import format_bytes, format_count, join_some
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)

@@ -16,8 +16,8 @@ import typer
 from sluice.api.objects import Key
 from sluice.browse.credentials import UserCredentials, read_credentials
 from sluice.browse.session import BrowseError
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import describe_cli_error
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Body, Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels

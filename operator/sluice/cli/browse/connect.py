@@ -16,8 +16,8 @@ from sluice.browse.client_config import TOKEN_MECHANISMS, parse_connection
 from sluice.browse.route import find_direct_obstacle, open_route
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.text_files import decode_text
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.browse.broker_pods import parse_inside_listener
@@ -25,7 +25,7 @@ from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
 
 if TYPE_CHECKING:
     from sluice.api.objects import Key
-    from sluice.browse.places import TopicPlace
+    from sluice.browse.cluster_and_topic_lookup import TopicPlace
     from sluice.kube.client import Kube
 
 
@@ -72,7 +72,7 @@ async def connect(flags: AccessFlags, action: KafkaAction | str, topic: str | No
 async def _connect_by_kubernetes(
     stack: AsyncExitStack, flags: AccessFlags, action: KafkaAction, topic: str | None
 ) -> Connected:
-    from sluice.browse.access import locate_cluster, locate_topic, open_session
+    from sluice.browse.user_secret_access import locate_cluster, locate_topic, open_session
     from sluice.cli.kubernetes import current_namespace, open_kubernetes
 
     namespace = flags.namespace or current_namespace(flags.context)
@@ -115,7 +115,7 @@ async def open_config_session(
         session = KafkaSession(settings, f"the user in {path}", cluster)
         try:
             if (routed := cluster or await _find_unreachable_cluster(settings)) is not None:
-                from sluice.browse.places import require_same_kafka
+                from sluice.browse.cluster_and_topic_lookup import require_same_kafka
                 from sluice.cli.kubernetes import open_kubernetes
 
                 kube = await stack.enter_async_context(open_kubernetes(context))

@@ -11,19 +11,19 @@ from typing import NamedTuple
 import typer
 
 from sluice.api.objects import Key
-from sluice.browse.access import KafkaAction, KafkaNeed, locate_cluster, locate_topic, open_session
 from sluice.browse.listings_sources import OBJECTS_ALONE, View
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, locate_cluster, locate_topic, open_session
 from sluice.cli.browse.connect import open_config_session
-from sluice.cli.browse.live import INTERVAL_SECONDS, keep_live
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.browse.watch_flag import INTERVAL_SECONDS, keep_live
 from sluice.cli.kubernetes import current_namespace, open_kubernetes
 from sluice.cli.printing import format_line, format_output, join_sections
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
-from sluice.plan.browse.rights_notes import as_sentence
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.missing_permission_notes import as_sentence
+from sluice.plan.browse.terminal_escaping import escape_controls
 
 
 class ListingTarget(NamedTuple):

@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import InvalidSpecError
-from sluice.cli.browse.live import keep_live
-from sluice.cli.kubectl_flags import describe_bad_name, fail
+from sluice.cli.browse.watch_flag import keep_live
 from sluice.cli.kubernetes import require_namespace, with_kubernetes
 from sluice.cli.printing import format_fields, format_output, format_table, join_sections
+from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail
 from sluice.kube.client import Kube
 from sluice.plan.browse.user_view import UserDetails, detail_user
 from sluice.plan.text import format_bytes, join_some

@@ -9,8 +9,8 @@ from typing import Annotated, Final
 import typer
 
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, TopicName
-from sluice.cli.kubectl_flags import fail
 from sluice.cli.options import Context, Namespace, Output, add_commands
+from sluice.cli.usage_errors_and_suggestions import fail
 
 _USAGE: Final = 2
 

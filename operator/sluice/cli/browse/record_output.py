@@ -7,10 +7,10 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from sluice.plan.browse.dead_letter_failure_text import FAILURE_PREFIXES
 from sluice.plan.browse.decoding import DecodedRecord, format_timestamp
-from sluice.plan.browse.record_failure import FAILURE_PREFIXES
 from sluice.plan.browse.record_text import format_key, format_part, quote_word
-from sluice.plan.browse.safe_text import escape_controls, quote_text
+from sluice.plan.browse.terminal_escaping import escape_controls, quote_text
 from sluice.plan.browse.value_notation import format_json
 from sluice.plan.text import format_count
 

@@ -19,18 +19,18 @@ from sluice.browse.reading import resolve_range
 from sluice.browse.sampling import sample_records
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.session import BrowseError, KafkaSession
-from sluice.cli.archive.terminal import print_note
+from sluice.cli.archive.stderr_notes import print_note
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.record_errors import MissingRightError
+from sluice.plan.browse.produce_input_mistakes import TOMBSTONE_ADVICE
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, RecordParser
-from sluice.plan.browse.record_slips import TOMBSTONE_ADVICE
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
 from sluice.plan.text import format_count
-from sluice.schema.texts import make_text
+from sluice.schema.schema_text_and_versions import make_text
 
 _CHUNK_BYTES: Final = 1024 * 1024
 _OLD_MS: Final = 3_600_000
@@ -110,7 +110,7 @@ async def _look_at_keys(to: Connected, flags: AccessFlags) -> Sequence[RawRecord
         if not isinstance(error.__cause__, MissingRightError):
             return None
     if to.kube is not None and to.place is not None and flags.user is None and flags.config is None:
-        from sluice.browse.access import open_session
+        from sluice.browse.user_secret_access import open_session
 
         need = KafkaNeed(KafkaAction.READ, to.topic)
         with suppress(BrowseError):  # a note says what is assumed then

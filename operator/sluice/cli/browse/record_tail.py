@@ -11,7 +11,7 @@ from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.session import BrowseError
 from sluice.browse.tail import follow_records, last_records, read_spans
-from sluice.cli.archive.terminal import INCOMPLETE, print_note
+from sluice.cli.archive.stderr_notes import INCOMPLETE, print_note
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.record_output import RecordPrinter
@@ -87,7 +87,7 @@ class _DeadLetterDecoder:
             return decoded
         origin = decoded.failure.topic
         if origin not in self._origins and len(self._origins) < _MOST_ORIGINS and _TOPIC_NAME.fullmatch(origin):
-            from sluice.browse.access import locate_topic
+            from sluice.browse.user_secret_access import locate_topic
 
             self._origins[origin] = self._own
             with suppress(BrowseError):  # the record is still shown, as it is

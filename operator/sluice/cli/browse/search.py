@@ -13,18 +13,18 @@ import typer
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.search import check_expression, search_topic
-from sluice.browse.search_context import SearchContext
+from sluice.browse.search_topic_sampling import SearchContext
 from sluice.browse.session import BrowseError
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.record_output import RecordPrinter
-from sluice.cli.kubectl_flags import fail, list_place_flags
 from sluice.cli.progress import ProgressBar
+from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.plan.browse.decoding import RecordDecoder
-from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.search_progress import OTHER_SCHEMAS, SearchProgress, list_replay_flags, parse_unevaluated
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.browse.terminal_escaping import escape_controls
 
 
 @dataclass(frozen=True)

@@ -16,11 +16,11 @@ from sluice.browse.timeline import read_timeline
 from sluice.cli.browse.connect import connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
-from sluice.cli.kubectl_flags import fail, list_place_flags
 from sluice.cli.printing import format_output
-from sluice.plan.bounds import parse_copy_bound, suggest_bound
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
+from sluice.plan.replay_range_parsing import parse_copy_bound, suggest_bound
 
 _FORMS = "write 2026-11-01T14:00Z, a date, a duration ago (90m, 6h, 7d), or an epoch time as time:1793541600"
 _BUCKETS = 100
@@ -61,7 +61,7 @@ async def _show(
             return "\n".join([text, *remarks] if found.complete else [*remarks, text])
 
         if watch:
-            from sluice.cli.browse.live import keep_live
+            from sluice.cli.browse.watch_flag import keep_live
 
             await keep_live(render, output=output)
         found, text = await read()

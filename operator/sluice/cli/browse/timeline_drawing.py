@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.browse.timeline import DAY_MS, TimelineMark, TopicTimeline, format_edge
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration

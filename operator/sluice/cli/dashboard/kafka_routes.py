@@ -10,18 +10,21 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from sluice.browse.access import KafkaAction, KafkaNeed, list_usable_users, locate_topic, open_session
+from sluice.browse.cluster_and_topic_lookup import TopicPlace
 from sluice.browse.listings import describe_topic, list_groups, list_topics
 from sluice.browse.listings_sources import ListingSources
-from sluice.browse.places import TopicPlace
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.search import check_expression, search_topic
-from sluice.browse.search_context import SearchContext
+from sluice.browse.search_topic_sampling import SearchContext
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.browse.tail import last_records
 from sluice.browse.timeline import read_timeline
-from sluice.cli.dashboard.answers import (
+from sluice.browse.user_secret_access import KafkaAction, KafkaNeed, list_usable_users, locate_topic, open_session
+from sluice.cli.dashboard.group_page import read_group_page
+from sluice.cli.dashboard.match_times import MatchTimes
+from sluice.cli.dashboard.replay_form import ClusterForm, GroupForm, SearchForm, TimelineForm, TopicForm
+from sluice.cli.dashboard.requests_and_responses import (
     EXPLAINED,
     answer_with,
     describe_failure,
@@ -29,17 +32,14 @@ from sluice.cli.dashboard.answers import (
     read_form,
     reword_for_page,
 )
-from sluice.cli.dashboard.forms import ClusterForm, GroupForm, SearchForm, TimelineForm, TopicForm
-from sluice.cli.dashboard.group_page import read_group_page
-from sluice.cli.dashboard.match_times import MatchTimes
 from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
+from sluice.plan.browse.missing_permission_notes import as_sentence
 from sluice.plan.browse.object_views import SourcedView
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.rights_notes import as_sentence
 from sluice.plan.browse.search_progress import OTHER_SCHEMAS, excludes_on_error, list_replay_flags, parse_unevaluated
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.schema.schema import Schema

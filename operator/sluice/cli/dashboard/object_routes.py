@@ -13,9 +13,9 @@ from aiohttp import web
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, clusters_of, key_of
 from sluice.api.reasons import Reason
-from sluice.browse.places import find_missing_clusters
-from sluice.cli.dashboard.answers import answer_with, read_form
-from sluice.cli.dashboard.forms import PageScope
+from sluice.browse.cluster_and_topic_lookup import find_missing_clusters
+from sluice.cli.dashboard.replay_form import PageScope
+from sluice.cli.dashboard.requests_and_responses import answer_with, read_form
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kube.client import Body, Kube
 from sluice.kube.errors import ForbiddenError, NotFoundError

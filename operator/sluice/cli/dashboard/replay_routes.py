@@ -17,13 +17,14 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayPhase
 from sluice.api.replay_progress import ProblemRecords
 from sluice.browse.session import BrowseError
-from sluice.cli.dashboard.answers import answer_with, read_form, reword_for_page
-from sluice.cli.dashboard.forms import CopyForm, ObjectName, PageScope, RewindForm, build_manifest
 from sluice.cli.dashboard.object_routes import list_where_allowed
+from sluice.cli.dashboard.replay_form import CopyForm, ObjectName, PageScope, RewindForm, build_manifest
+from sluice.cli.dashboard.requests_and_responses import answer_with, read_form, reword_for_page
 from sluice.cli.dashboard.selection_summary import summarise_selection
 from sluice.cli.kubernetes import annotate_resource, new_request_token
 from sluice.cli.printing import format_output
 from sluice.cli.replay.control import KIND, approval_annotation, explain_needless_act, explain_refused_approval
+from sluice.cli.replay.expression_error_output import explain_listing
 from sluice.cli.replay.plan_output import (
     describe_after_phase,
     describe_ready,
@@ -32,15 +33,14 @@ from sluice.cli.replay.plan_output import (
     plan_lines,
     rewind_lines,
 )
-from sluice.cli.replay.unevaluated import explain_listing
 from sluice.cli.replay.watch import describe_ending, describe_progress, is_replay_over
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.approval import REQUESTED_BY, read_approvals
-from sluice.plan.replay.control import ControlAct
 from sluice.plan.replay.expression_report import describe_example, selects_unevaluated
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
 from sluice.plan.replay.position.expression_problems import describe_cause
+from sluice.plan.replay.suspend_resume_cancel import ControlAct
 from sluice.plan.text import format_count
 
 _PLAN_SECONDS: Final = 45

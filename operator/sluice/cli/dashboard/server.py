@@ -14,15 +14,15 @@ from typing import Final
 import typer
 from aiohttp import web
 
-from sluice.cli.dashboard.answers import explain_errors
-from sluice.cli.dashboard.guards import add_security_headers, guard_requests
 from sluice.cli.dashboard.kafka_routes import KafkaRoutes
 from sluice.cli.dashboard.object_routes import ObjectRoutes
 from sluice.cli.dashboard.replay_routes import ReplayRoutes
+from sluice.cli.dashboard.request_authentication import add_security_headers, guard_requests
+from sluice.cli.dashboard.requests_and_responses import explain_errors
 from sluice.cli.dashboard.sessions import SharedSessions
-from sluice.cli.dashboard.trouble_routes import TroubleRoutes
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.dashboard.troubleshooting_routes import TroubleRoutes
 from sluice.cli.kubernetes import with_kubernetes
+from sluice.cli.usage_errors_and_suggestions import fail
 from sluice.kube.client import Kube
 
 _TYPES: Final = {"html": "text/html", "js": "text/javascript", "css": "text/css", "svg": "image/svg+xml"}

@@ -14,9 +14,9 @@ import yaml
 from sluice.api.objects import Key
 from sluice.cli.doctor.bundle import SupportBundle
 from sluice.cli.doctor.collect import DoctorCollector
-from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import current_namespace, find_namesake, open_kubernetes
 from sluice.cli.printing import format_output, format_table
+from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 from sluice.plan.doctor.cluster_checks import diagnose_cluster, point_to_namesake

@@ -21,23 +21,23 @@ import typer
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay import Mode, ReplayPhase
+from sluice.browse.cluster_and_topic_lookup import parse_key
 from sluice.browse.credentials import open_session_as, read_credentials
-from sluice.browse.places import parse_key
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.connect import open_config_session
-from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes
 from sluice.cli.printing import format_documents, format_output, format_table, print_lines
+from sluice.cli.replay.expression_error_output import describe_unevaluated
 from sluice.cli.replay.plan_output import describe_after_phase
-from sluice.cli.replay.unevaluated import describe_unevaluated
+from sluice.cli.usage_errors_and_suggestions import fail, print_failure
 from sluice.journal.audit import TOPIC, AuditLog
 from sluice.journal.audit_entries import REPLAY_FACTS
 from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.approval import REQUESTED_BY
-from sluice.plan.replay.control import read_control_record
 from sluice.plan.replay.planning.redrive import describe_targets
+from sluice.plan.replay.suspend_resume_cancel import read_control_record
 from sluice.plan.text import format_count, join_some
 from sluice.plan.times import format_time
 

@@ -484,7 +484,7 @@ def revoke(
 ) -> None:
     """Revoke a replay's credentials immediately, even if its workers don't respond, and cancel the replay."""
     from sluice.cli.replay.control import run_act
-    from sluice.plan.replay.control import ControlAct
+    from sluice.plan.replay.suspend_resume_cancel import ControlAct
 
     raise typer.Exit(run_act(ControlAct.REVOKE, job, namespace, context, reason))
 
@@ -499,6 +499,6 @@ def undo(job: Job, namespace: Namespace = None, context: Context = None) -> None
 
 def _act(act: str, job: str, namespace: str | None, context: str | None) -> None:
     from sluice.cli.replay.control import run_act
-    from sluice.plan.replay.control import ControlAct
+    from sluice.plan.replay.suspend_resume_cancel import ControlAct
 
     raise typer.Exit(run_act(ControlAct(act), job, namespace, context))

@@ -15,11 +15,11 @@ import typer
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayPhase
-from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.usage_errors_and_suggestions import print_failure
 from sluice.kube.client import Kube
 from sluice.plan.approval import ApprovalVerb
-from sluice.plan.replay.control import ControlAct
+from sluice.plan.replay.suspend_resume_cancel import ControlAct
 
 KIND: Final = "ReplayJob"
 _EFFECTS: Final = {

@@ -16,7 +16,6 @@ from pydantic import ValidationError
 from sluice.api.base import API_VERSION, problems
 from sluice.api.objects import ConsumerGroup
 from sluice.api.replay import ReplayJobSpec
-from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output
 from sluice.cli.replay.prompts import (
@@ -27,8 +26,10 @@ from sluice.cli.replay.prompts import (
     print_other_targets,
     warn_if_blocked,
 )
+from sluice.cli.usage_errors_and_suggestions import describe_bad_name, fail, print_failure
 from sluice.kube.client import Kube
-from sluice.plan.bounds import (
+from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.replay_range_parsing import (
     EARLIEST,
     LATEST,
     WAITING,
@@ -38,7 +39,6 @@ from sluice.plan.bounds import (
     parse_copy_bound,
     parse_rewind_goal,
 )
-from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.times import format_rfc3339, guess_time
 
 

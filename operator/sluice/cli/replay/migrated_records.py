@@ -15,22 +15,22 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_estimate import MigratedRecord
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, TopicPlan
-from sluice.browse.access import locate_topic
 from sluice.browse.reading import PartitionSpan, read_batches
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.session import BrowseError, KafkaSession
-from sluice.cli.archive.terminal import print_note
+from sluice.browse.user_secret_access import locate_topic
+from sluice.cli.archive.stderr_notes import print_note
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.engine.replay.planning.estimate import build_trial_rules
 from sluice.plan.browse.user_choice import KafkaAction
-from sluice.plan.replay.planning.conversion import map_versions
 from sluice.plan.replay.planning.estimate import spread_samples
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.plan_input import milliseconds_or_none
+from sluice.plan.replay.planning.schema_conversion import map_versions
 from sluice.plan.replay.planning.target import destination_cluster
+from sluice.schema.record_schema_version_lookup import list_earlier_states
 from sluice.schema.schema import Schema, Schemas
-from sluice.schema.versions import list_earlier_states
 from sluice.worker.dry_run import DryRunBatch, DryRunInput, run_trial
 
 _MOST_TOPICS: Final = 10

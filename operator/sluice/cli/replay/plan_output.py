@@ -20,16 +20,16 @@ from sluice.api.replay_pace import Pace
 from sluice.api.replay_plan import ReplayPlan, SchemaMapping, TopicPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.api.replay_target import TargetSchema
-from sluice.cli.archive.terminal import INCOMPLETE, print_note
+from sluice.cli.archive.stderr_notes import INCOMPLETE, print_note
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import format_output, format_table, print_lines
 from sluice.kube.client import Kube
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import describe_problems, selects_unevaluated
-from sluice.plan.replay.planning.conversion import describe_version
 from sluice.plan.replay.planning.range_and_target_warnings import describe_unread_offsets
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
+from sluice.plan.replay.planning.schema_conversion import describe_version
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
 

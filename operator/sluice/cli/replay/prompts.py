@@ -18,7 +18,6 @@ from sluice.api.base import DRY_RUN_OF, ConditionType
 from sluice.api.objects import ReplayJob, find_condition, has_true_condition, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode, ReplayJobSpec, ReplayPhase
-from sluice.cli.kubectl_flags import fail, is_interactive
 from sluice.cli.kubernetes import get_resource
 from sluice.cli.replay.flag_names import add_flag_names
 from sluice.cli.replay.plan_output import (
@@ -28,11 +27,12 @@ from sluice.cli.replay.plan_output import (
     rewind_lines,
 )
 from sluice.cli.replay.watch import is_finished_dry_run
+from sluice.cli.usage_errors_and_suggestions import fail, is_interactive
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.plan.bounds import EARLIEST, OFFSET, WAITING
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 from sluice.plan.replay.planning.redrive import warn_of_other_targets
+from sluice.plan.replay_range_parsing import EARLIEST, OFFSET, WAITING
 
 KIND: Final = "ReplayJob"
 _PLAN_SECONDS: Final = 20.0

@@ -13,12 +13,12 @@ from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import print_lines
 from sluice.cli.progress import ProgressBar
+from sluice.cli.replay.expression_error_output import describe_unevaluated
 from sluice.cli.replay.plan_output import describe_after_phase
-from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.kube.client import Kube
-from sluice.plan.browse.safe_text import escape_controls
-from sluice.plan.replay.control import ControlAct, apply_control_tokens, wanted_state
+from sluice.plan.browse.terminal_escaping import escape_controls
 from sluice.plan.replay.expression_report import count_unmatched, selects_unevaluated
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_tokens, wanted_state
 from sluice.plan.text import format_count
 from sluice.plan.times import format_duration
 

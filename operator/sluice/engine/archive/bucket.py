@@ -11,7 +11,7 @@ from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, SecretRootKey
 from sluice.engine.archive.read_check import check_readers
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.writer import ARCHIVE_WORKERS, stop_writer
 from sluice.engine.runtime.archives import NoArchiveError
 from sluice.engine.runtime.bulk import get_readable
@@ -21,9 +21,9 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import delete_worker_job
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.archive.generations import TimelineRefusal, choose_timeline, choose_writing_archive, is_restore_pending
 from sluice.plan.archive.health import read_time
 from sluice.plan.archive.spec_checks import list_archive_mistakes
-from sluice.plan.archive.timelines import TimelineRefusal, choose_timeline, choose_writing_archive, is_restore_pending
 from sluice.plan.read_only import is_read_only
 
 AGAIN_SECONDS: Final = 10.0

@@ -10,12 +10,12 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase
-from sluice.archive.commit_times import explain_misdated_commit, find_last_old_commit
+from sluice.archive.future_dated_commits import explain_misdated_commit, find_last_old_commit
 from sluice.archive.needed_commits import find_uncovered_topics
 from sluice.archive.store import DAY_MS
-from sluice.engine.archive.deletion import DailyDeletions
-from sluice.engine.archive.older_points import find_commits_for_points
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.expired_object_deletion import DailyDeletions
+from sluice.engine.archive.older_restore_points import find_commits_for_points
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.finalizers import require_unchanged

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.objects import Key
-from sluice.archive.grants import URL_SECONDS, ArchiveGrant, WantedRanges, build_grant, find_archived_ends
+from sluice.archive.replay_read_grants import URL_SECONDS, ArchiveGrant, WantedRanges, build_grant, find_archived_ends
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import explain_refusals
 from sluice.engine.workers.pods import list_worker_pods
@@ -17,7 +17,14 @@ from sluice.engine.workers.worker_set import WorkerSet
 from sluice.kube.client import Kube
 from sluice.kube.errors import ConflictError, NotFoundError
 from sluice.manifests import labels
-from sluice.manifests.grants import AMENDMENTS, ARCHIVE_ID, GRANT_VERSION, RESTARTED_FOR, WORKER_JOB, grant_secret
+from sluice.manifests.archive_reader_secrets import (
+    AMENDMENTS,
+    ARCHIVE_ID,
+    GRANT_VERSION,
+    RESTARTED_FOR,
+    WORKER_JOB,
+    grant_secret,
+)
 from sluice.manifests.workers import is_controlled_by
 from sluice.plan.pod_start_problems import has_ended
 from sluice.plan.workers.pods import is_lost

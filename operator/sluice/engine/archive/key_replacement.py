@@ -14,22 +14,22 @@ from sluice.api.reasons import Reason
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.expiry import find_held_topics
 from sluice.engine.archive.maintenance import end_maintenance, run_maintenance
-from sluice.engine.archive.scan import ArchiveScan
-from sluice.engine.archive.transit_key import find_due_time
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.archive.vault_root_key import find_due_time
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.steps import ReportingStep, Reports, StepReport
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.plan.archive.expiry import EXPIRY_SLACK, find_keep_in_force
-from sluice.plan.archive.following import find_open_day
 from sluice.plan.archive.health import read_time
-from sluice.plan.archive.key_destruction import UNHURRIED_MS
-from sluice.plan.archive.key_replacement import (
+from sluice.plan.archive.reencryption_schedule import (
     KeyRequest,
     add_keep,
     find_rewrite_time,
     parse_key_request,
 )
+from sluice.plan.archive.vault_key_version_schedule import UNHURRIED_MS
+from sluice.plan.archive.writer_full_copy_decisions import find_open_day
 from sluice.plan.text import format_count
 from sluice.plan.times import format_ms, format_time
 from sluice.plan.topic.requesters import NOT_RECORDED

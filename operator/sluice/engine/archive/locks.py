@@ -14,13 +14,13 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.archive.commit_times import find_last_commit_to_lock
 from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.future_dated_commits import find_last_commit_to_lock
 from sluice.archive.keyrings import LOCK_MARGIN_MS
-from sluice.archive.longer_locks import LockedBatch, lock_amendments, lock_commits
+from sluice.archive.object_lock_extension import LockedBatch, lock_amendments, lock_commits
 from sluice.archive.store import HOUR_MS
 from sluice.engine.archive.expiry import find_held_topics
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
 from sluice.plan.archive.expiry import find_keep_in_force

@@ -13,7 +13,7 @@ from sluice.archive.bucket_check import check_reading, check_signed_url
 from sluice.archive.errors import ArchiveError, BucketRefusedError
 from sluice.archive.identity import IDENTITY_NAME
 from sluice.archive.store import ObjectStore
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport

@@ -10,17 +10,17 @@ from sluice.api.base import Condition
 from sluice.api.objects import Archive, Key, cluster_key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
-from sluice.engine.archive import bucket, transit_key, upkeep
-from sluice.engine.archive.ceilings import keep_ceilings
+from sluice.engine.archive import bucket, root_rotation_summaries_audit, vault_root_key
 from sluice.engine.archive.expiry import ExpiryStep
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
 from sluice.engine.archive.locks import LockStep
-from sluice.engine.archive.older_points import OlderPointsStep
+from sluice.engine.archive.maximum_retention import keep_ceilings
+from sluice.engine.archive.older_restore_points import OlderPointsStep
 from sluice.engine.archive.read_check import ReadCheckStep
 from sluice.engine.archive.repairs import follow_repairs
 from sluice.engine.archive.replaced_objects import ReplacedObjectsStep
-from sluice.engine.archive.scan import ArchiveScan
 from sluice.engine.archive.status import ArchiveGaps, ArchiveStatusWriter, measure_restore_point
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.verification import verify_archive
 from sluice.engine.archive.writer import (
     ArchiveWriters,
@@ -57,7 +57,7 @@ class ArchiveReconciler:
         self._status = ArchiveStatusWriter(context)
         self._older_points = OlderPointsStep()
         self._steps: Sequence[AnyStep[ArchiveScan]] = (
-            transit_key.measure_rotation,
+            vault_root_key.measure_rotation,
             bucket.check_spec,
             bucket.open_archive,
             self._status.note_last_commit,
@@ -71,17 +71,17 @@ class ArchiveReconciler:
             # From here on, this Archive is the one that writes.
             bucket.check_before_writing,
             bucket.begin_timeline,
-            upkeep.rotate_root_key,
+            root_rotation_summaries_audit.rotate_root_key,
             select_archived_topics,
             keep_ceilings,
             limit_archived_topics,
             self._writers,
-            upkeep.write_summaries,
-            upkeep.audit_last_commit,
+            root_rotation_summaries_audit.write_summaries,
+            root_rotation_summaries_audit.audit_last_commit,
             ReadCheckStep(),
             ArchiveGaps(),
             end_finished_rewrite,
-            transit_key.destroy_dropped_keys,
+            vault_root_key.destroy_dropped_keys,
             ErasedRecordsStep(),
             LeakedKeysStep(),
             ExpiryStep(),

@@ -7,7 +7,7 @@ from sluice.api.objects import find_condition
 from sluice.api.reasons import Reason
 from sluice.archive.damage import assess_damage
 from sluice.archive.errors import DamagedArchiveError
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.verification import replace_condition
 from sluice.engine.runtime.conditions import make_condition
 from sluice.plan.archive.repairs import describe_repairs, is_repaired

@@ -13,7 +13,7 @@ from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import BucketRefusedError, NameTakenError
 from sluice.archive.replaced_objects import ReplacedCopies, delete_replaced_copies, shorten_amendments
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
 

@@ -12,12 +12,12 @@ from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.catalog import Catalog
 from sluice.archive.store import DAY_MS
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import AnyStep, DepartureReason, ReportingStep, Reports, StepReport
-from sluice.plan.archive.clocks import CommitSighting, note_sighting
+from sluice.plan.archive.clock_skew import CommitSighting, note_sighting
 from sluice.plan.archive.commits import Gap
 from sluice.plan.archive.health import (
     ObservedWriter,
@@ -28,7 +28,7 @@ from sluice.plan.archive.health import (
     find_stuck,
     read_time,
 )
-from sluice.plan.archive.held_back import summarize_held_back
+from sluice.plan.archive.open_transaction_delays import summarize_held_back
 from sluice.plan.times import format_time
 
 _EVERY: Final = timedelta(minutes=1)

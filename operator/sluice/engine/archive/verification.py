@@ -10,7 +10,7 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import Archive
 from sluice.api.reasons import Reason
 from sluice.engine.archive.maintenance import MaintenanceState, end_maintenance, maintenance_objects, run_maintenance
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.conditions import make_condition, stamp_conditions
 from sluice.engine.runtime.errors import WaitingError
 from sluice.plan.archive.spec_checks import find_next_time

@@ -13,14 +13,14 @@ from sluice.api.archive import WRITER_GROUPS
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.engine.archive.scan import ArchiveScan
+from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.runtime.finalizers import add_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_policies
 from sluice.engine.workers.credentials import WorkerCredentials, revoke_workers
 from sluice.engine.workers.jobs import WorkerJobs, delete_worker_job, explain_refusals, find_worker_job
+from sluice.engine.workers.listener_choice import AccessRoutes, find_routes
 from sluice.engine.workers.pods import list_worker_pods
-from sluice.engine.workers.routes import AccessRoutes, find_routes
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
@@ -29,12 +29,12 @@ from sluice.kube.errors import NotFoundError
 from sluice.manifests import archives as manifests
 from sluice.manifests.labels import FILES_CHANGED_ANNOTATION
 from sluice.manifests.workers import WorkerObjects, is_controlled_by, plan_digest_of, sha256
-from sluice.plan.archive.clocks import find_future_time
+from sluice.plan.archive.clock_skew import find_future_time
 from sluice.plan.archive.commits import WRITER_CLOCK
 from sluice.plan.archive.expiry import find_keep_in_force
 from sluice.plan.archive.health import WriterTrouble, read_time
 from sluice.plan.archive.repairs import list_repairs
-from sluice.plan.archive.selection import FormerSelection, select_topics
+from sluice.plan.archive.topic_selection import FormerSelection, select_topics
 from sluice.plan.archive.writer_capacity import count_excess_topics, count_key_days, leave_out_excess_topics
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.pod_start_problems import has_ended

@@ -11,7 +11,7 @@ from typing import Final
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.metrics import Labels

@@ -11,9 +11,9 @@ import logging
 from collections.abc import Sequence
 
 from sluice.engine.cluster.eviction_lock import block_evictions, read_budget, write_budget
-from sluice.engine.cluster.gated_nodes import add_leftover_nodes, mark_idle_nodes
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import read_kafka_state
 from sluice.engine.runtime.errors import ClusterNotReadyError

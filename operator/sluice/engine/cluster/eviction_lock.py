@@ -7,7 +7,7 @@ reads the pods again, before it takes a node down or allows other evictions.
 from __future__ import annotations
 
 from sluice.engine.cluster.objects import ClusterObjects
-from sluice.manifests import labels, names, protection
+from sluice.manifests import labels, names, pdb_and_network_policies
 from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods
 
 
@@ -16,7 +16,7 @@ def read_budget(objects: ClusterObjects) -> EvictionBudget:
     body = objects.get("PodDisruptionBudget", names.disruption_budget(objects.cluster.name))
     if body is None:
         return NO_EVICTIONS
-    return EvictionBudget(body["spec"].get("maxUnavailable") != 0, protection.unprotected_node_ids(body))
+    return EvictionBudget(body["spec"].get("maxUnavailable") != 0, pdb_and_network_policies.unprotected_node_ids(body))
 
 
 async def block_evictions(objects: ClusterObjects) -> list[str]:
@@ -41,7 +41,7 @@ async def write_budget(objects: ClusterObjects, budget: EvictionBudget) -> None:
     """Apply the PodDisruptionBudget that allows these evictions."""
     cluster = objects.cluster
     await objects.ensure(
-        protection.disruption_budget(
+        pdb_and_network_policies.disruption_budget(
             cluster.name,
             cluster.namespace,
             cluster.owner_reference(),

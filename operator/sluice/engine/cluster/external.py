@@ -36,14 +36,19 @@ from sluice.kafka.principal_names import own_names
 from sluice.kafka.probe_client import PROBE_CONFIG
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.names import PROBE_TOPIC
-from sluice.plan.capabilities import CapabilityTrial, KafkaSurvey, assess_capabilities, explain_ignored_acls
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
 from sluice.plan.erasure.compaction_settings import LOWERED
+from sluice.plan.external_kafka_capabilities import (
+    CapabilityTrial,
+    KafkaSurvey,
+    assess_capabilities,
+    explain_ignored_acls,
+)
 from sluice.plan.kafka_types import NewTopic, TopicDescription
 from sluice.plan.read_only import describe_external_cluster, is_read_only
 from sluice.plan.required_kafka_requests import OWN_TOPICS, find_lack
 from sluice.plan.tenant.prefixes import describe_overlaps
-from sluice.plan.user.changes import principal
+from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.window.write_block_and_settings import NO_DELETION
 
 logger = logging.getLogger(__name__)

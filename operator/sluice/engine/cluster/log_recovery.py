@@ -13,7 +13,7 @@ from sluice.api.upgrade import Upgrade
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names
 from sluice.observability.http_pages import FetchError
-from sluice.plan.cluster.kafka_pod import is_serving, kafka_status
+from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status
 from sluice.plan.cluster.log_recovery import LogRecovery, RecoveryProgress, track_recovery
 
 ReadRecovery = Callable[[str], Awaitable[LogRecovery | None]]

@@ -15,18 +15,18 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster.advertised_hosts import hosts_in_use, listeners_in_use
 from sluice.engine.cluster.controllers import former_controllers
 from sluice.engine.cluster.encryption import PoolEncryption
-from sluice.engine.cluster.keys.listener_files import WantedFiles
-from sluice.engine.cluster.keys.node_keys import NodeKeys
+from sluice.engine.cluster.keys.broker_certificate_secrets import WantedFiles
+from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys
 from sluice.engine.cluster.node_properties import ensure_properties
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import find_missing_needs
-from sluice.engine.cluster.routes import GatewayRoutes
 from sluice.engine.cluster.step_values import DesiredNodes
+from sluice.engine.cluster.tls_routes import GatewayRoutes
 from sluice.engine.cluster.token_keys import read_token_keys
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.settings import Settings
 from sluice.kube.errors import ForbiddenError, InvalidError
-from sluice.manifests import labels, names, node_files, protection, revision, services, statefulset
+from sluice.manifests import labels, names, node_files, pdb_and_network_policies, revision, services, statefulset
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import volume_claim
@@ -40,12 +40,17 @@ from sluice.plan.cluster.addresses import (
     former_ports,
     listener_addresses,
 )
+from sluice.plan.cluster.desired_kafka_nodes import (
+    LeftoverNode,
+    NodesToRun,
+    first_controllers_problem,
+    orphaned_volumes_problem,
+)
 from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.kafka_pod import has_sidecars
+from sluice.plan.cluster.kafka_container_status import has_sidecars
 from sluice.plan.cluster.listeners import served_listeners
-from sluice.plan.cluster.nodes import LeftoverNode, NodesToRun, first_controllers_problem, orphaned_volumes_problem
 from sluice.plan.cluster.token_listeners import broker_settings, listener_for_nodes
-from sluice.plan.cluster.upgrade import assignments
+from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.problem import Problem
 
 _NAMED: Final = 5
@@ -233,7 +238,7 @@ class NodeBuilder:
 
     async def _network_policy(self) -> None:
         name, namespace, spec = self._cluster.name, self._cluster.namespace, self._cluster.spec
-        policy = protection.network_policy(
+        policy = pdb_and_network_policies.network_policy(
             name,
             namespace,
             operator_namespace=self._context.settings.namespace,
@@ -350,7 +355,7 @@ def hash_upgrade_target(spec: MessagingClusterSpec, version: str, settings: Sett
     spec_hash = names.content_hash(
         {"version": version, "image": spec.image, **_hashed_cluster_fields(spec), "pools": pools}
     )
-    return assignments.format_target(spec_hash, hash_release(settings))
+    return node_revisions.format_target(spec_hash, hash_release(settings))
 
 
 def hash_pool_spec(spec: MessagingClusterSpec, pool: NodePool) -> str:

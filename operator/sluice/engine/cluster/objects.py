@@ -17,7 +17,7 @@ from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body, decode_secret, encode_secret_data, metadata, secret
 from sluice.manifests.pods import PodDependency
-from sluice.plan.cluster.changed_pods import with_rewritten_images
+from sluice.plan.cluster.external_pod_mutations import with_rewritten_images
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.log_recovery import RecoveryProgress
 

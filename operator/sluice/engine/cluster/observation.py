@@ -14,8 +14,8 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster.controllers import former_controllers, wanted_controllers
 from sluice.engine.cluster.encryption import NO_VOLUMES, assess_encryption
 from sluice.engine.cluster.identity import ensure_identity
-from sluice.engine.cluster.keys.listener_files import ShakeHands
-from sluice.engine.cluster.keys.node_keys import NodeKeys, node_keys
+from sluice.engine.cluster.keys.broker_certificate_secrets import ShakeHands
+from sluice.engine.cluster.keys.node_certificate_modes import NodeKeys, node_keys
 from sluice.engine.cluster.nodes import NodeBuilder, hash_upgrade_target, nodes_present, stopped_node_ids
 from sluice.engine.cluster.objects import ClusterObjects, record_identity
 from sluice.engine.cluster.replicas.reassignment import wanted_transfers
@@ -30,9 +30,7 @@ from sluice.manifests import names, revision
 from sluice.manifests.statefulset import files_of, revision_of
 from sluice.plan.cluster import broker_config
 from sluice.plan.cluster.broker_config import config_problem
-from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.cluster.kafka_version import target_version
-from sluice.plan.cluster.nodes import (
+from sluice.plan.cluster.desired_kafka_nodes import (
     NEW_CA_NOT_TRUSTED,
     ROLLED_BACK_UPGRADE,
     long_names_problem,
@@ -40,13 +38,15 @@ from sluice.plan.cluster.nodes import (
     without_new_nodes,
     without_successors,
 )
+from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.kafka_version import target_version
 from sluice.plan.cluster.pod_health import pod_health
 from sluice.plan.cluster.restart_gate import NodeHealth
-from sluice.plan.cluster.upgrade import assignments
+from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.pod_start_problems import explain_wait, find_refusal, is_late
 from sluice.plan.problem import Problem
-from sluice.plan.replicas import broker_transfers
+from sluice.plan.replicas import broker_removal_and_transfers
 
 
 async def observe_cluster(context: Context, objects: ClusterObjects, shake: ShakeHands) -> ObservedCluster:
@@ -69,7 +69,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     keys = node_keys(context, objects, cluster_identity, shake)
     await keys.ensure_authorities()
     target, postponed = hash_upgrade_target(cluster.spec, version, context.settings), None
-    if cluster_identity.bootstrapped and assignments.needs_rollback(cluster.status.upgrade, target):
+    if cluster_identity.bootstrapped and node_revisions.needs_rollback(cluster.status.upgrade, target):
         planned, postponed = without_new_nodes(planned, present, ROLLED_BACK_UPGRADE)
     elif not keys.settled:
         planned, postponed = without_new_nodes(planned, present, NEW_CA_NOT_TRUSTED)
@@ -92,7 +92,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
         view=_observe_nodes(context, objects, cluster_identity, desired, target, keys),
         leftover=_leftover_brokers(context, objects, desired),
         transfers=wanted_transfers(cluster, objects, desired.staying, desired.leaving),
-        away=broker_transfers.away_since(cluster.status.nodes, desired.staying, None, now),
+        away=broker_removal_and_transfers.away_since(cluster.status.nodes, desired.staying, None, now),
         settling=has_recent_start(objects, desired.nodes, now),
         problems=[*(problem for problem in problems if problem is not None), *windows, *desired.problems],
         keys=keys.view(),
@@ -133,7 +133,7 @@ def _observe_nodes(
     latest = cluster.status.upgrade
     works = any(pod_health(objects.get("Pod", node.pod), now)[0] is NodeHealth.READY for node in desired.nodes)
     # While nothing works, or never has, a canary protects nobody: only what the spec says now can help.
-    at_once = not assignments.is_upgrade_in_charge(latest, target) and not (found.bootstrapped and works)
+    at_once = not node_revisions.is_upgrade_in_charge(latest, target) and not (found.bootstrapped and works)
     return view_revisions(
         objects,
         desired.nodes,

@@ -16,22 +16,21 @@ from sluice.engine.cluster.disruption_budget import (
 )
 from sluice.engine.cluster.eviction_lock import block_evictions, read_budget
 from sluice.engine.cluster.external import SLOWED_USERS_SECONDS, KafkaSurveyor, SlowedUsers, report_external
-from sluice.engine.cluster.failover.lost_machines import recover_lost_nodes
-from sluice.engine.cluster.gated_nodes import add_leftover_nodes, mark_idle_nodes
+from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
+from sluice.engine.cluster.kafka_admin_steps import RunningKafka
+from sluice.engine.cluster.keys.broker_certificate_secrets import ShakeHands
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
-from sluice.engine.cluster.keys.listener_files import ShakeHands
 from sluice.engine.cluster.keys.rotation import load_keys
 from sluice.engine.cluster.keys.untrusted_brokers import UntrustedBrokers
 from sluice.engine.cluster.log_recovery import ReadRecovery, RecoveryWatches
 from sluice.engine.cluster.nodes import delete_unused_files, keep_running_order, stopped_node_ids
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
-from sluice.engine.cluster.past_requests import record_past_requests
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
+from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
-from sluice.engine.cluster.running_kafka import RunningKafka
-from sluice.engine.cluster.spread import SpreadMonitor
+from sluice.engine.cluster.stale_request_annotations import record_past_requests
 from sluice.engine.cluster.status import PHASES, READY_AGAIN, ClusterReport, build_cluster_status
 from sluice.engine.cluster.step_values import NodeDecision, ObservedCluster
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
@@ -39,6 +38,7 @@ from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import delete_former_pod, readiness_times, write_template
+from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
@@ -51,7 +51,7 @@ from sluice.engine.topic.retention_classes import warn_of_longer_retention
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
-from sluice.plan.cluster.changed_pods import warn_of_small_limits
+from sluice.plan.cluster.external_pod_mutations import warn_of_small_limits
 from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.unknown_brokers import warn_of_unknown_brokers
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
@@ -175,7 +175,7 @@ class ClusterReconciler:
         on what earlier steps have written.
 
         Where another step belongs: Services, volumes and files in `nodes`; Kafka's settings and its controllers in
-        `running_kafka`; replicas in `replicas`.
+        `kafka_admin_steps`; replicas in `replicas`.
         """
         cluster = await record_past_requests(self._context, cluster)
         objects = ClusterObjects(self._context.kube, cluster)

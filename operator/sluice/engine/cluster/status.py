@@ -27,7 +27,7 @@ from sluice.manifests import names
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
 from sluice.plan.cluster.restart_gate import NodeHealth, NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.spec_conflicts import list_spec_conflicts
-from sluice.plan.cluster.upgrade import assignments
+from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.problem import Problem
 from sluice.plan.text import format_count, is_or_are
@@ -222,7 +222,7 @@ class ClusterReport:
 
     def _phase(self) -> tuple[Reason, str]:
         upgrade = self.decided.view.upgrade
-        if upgrade is None or not assignments.is_upgrading(upgrade):
+        if upgrade is None or not node_revisions.is_upgrading(upgrade):
             return Reason.ROLLING, ""
         suffix = (f" (rolling back: {'; '.join(upgrade.evidence)})") if upgrade.evidence else ""
         return PHASES[upgrade.phase], suffix

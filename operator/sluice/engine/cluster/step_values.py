@@ -14,16 +14,16 @@ from sluice.api.failover import UncleanElectionRecord
 from sluice.api.placement import Transfer
 from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.runtime.errors import UserError
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
+from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
-from sluice.plan.cluster.nodes import LeftoverNode
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, RestartNode
-from sluice.plan.cluster.upgrade import assignments
+from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.kafka_types import Broker, ClusterDescription, QuorumDescription
@@ -102,12 +102,12 @@ class NodesView:
     @property
     def stale(self) -> bool:
         """Whether a node has to be restarted, or upgraded nodes are still watched."""
-        return assignments.is_upgrading(self.upgrade) or not all(member.current for member in self.members)
+        return node_revisions.is_upgrading(self.upgrade) or not all(member.current for member in self.members)
 
     @property
     def at_rest(self) -> bool:
         """Whether no upgrade is under way and no node has to be restarted now, though an upgrade may be due."""
-        return not assignments.is_upgrading(self.upgrade) and all(m.node.why_stale is None for m in self.members)
+        return not node_revisions.is_upgrading(self.upgrade) and all(m.node.why_stale is None for m in self.members)
 
     @property
     def ready(self) -> bool:
@@ -120,7 +120,7 @@ class NodesView:
         return (
             self.upgrade is not None
             and self.upgrade.phase is UpgradePhase.ROLLED_BACK
-            and assignments.needs_rollback(self.upgrade, self.target)
+            and node_revisions.needs_rollback(self.upgrade, self.target)
             and any(member.why_target is not None for member in self.members)
         )
 
@@ -137,7 +137,7 @@ class NodesView:
     def used_roll_token(self, token: str | None, used: str | None) -> str | None:
         """The roll annotation's value to record as used: ``token``, or still ``used`` while nodes wait to restart."""
         waits = any(member.release_only for member in self.members)
-        acted = self.upgrade is not None and assignments.is_upgrading(self.upgrade) and self.upgrade.at_once
+        acted = self.upgrade is not None and node_revisions.is_upgrading(self.upgrade) and self.upgrade.at_once
         return used if waits and not acted else token
 
 

@@ -25,7 +25,7 @@ from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, Supervi
 from sluice.manifests import names
 from sluice.manifests.node import Node
 from sluice.observability.metrics import Labels
-from sluice.plan.cluster.nodes import LeftoverNode
+from sluice.plan.cluster.desired_kafka_nodes import LeftoverNode
 from sluice.plan.kafka_types import NewTopic
 from sluice.plan.replicas.stray_folders import (
     HeldNames,

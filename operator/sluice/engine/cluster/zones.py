@@ -17,7 +17,7 @@ from pydantic import ValidationError
 from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.api.reading import read
 from sluice.engine.cluster.objects import KINDS, ClusterObjects
-from sluice.engine.runtime.machines import MachineCache
+from sluice.engine.runtime.kubernetes_node_labels import MachineCache
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
@@ -25,8 +25,8 @@ from sluice.manifests import labels
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan.cluster import zones
+from sluice.plan.cluster.desired_kafka_nodes import NodesToRun
 from sluice.plan.cluster.identity import FIRST_IDS_APART
-from sluice.plan.cluster.nodes import NodesToRun
 from sluice.plan.cluster.pod_health import explain_unschedulable
 from sluice.plan.cluster.zones import NodeLocation
 from sluice.plan.problem import Problem

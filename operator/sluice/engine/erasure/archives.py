@@ -16,7 +16,7 @@ from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError, BucketRefusedError
 from sluice.engine.archive.grants import withdraw_grants
 from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError, search_batches
-from sluice.engine.erasure.shared_reading import SearchPurpose, SoughtKey
+from sluice.engine.erasure.shared_key_searches import SearchPurpose, SoughtKey
 from sluice.engine.runtime.archived_holds import read_archived_holds
 from sluice.engine.runtime.archives import NoArchiveError
 from sluice.engine.runtime.errors import WaitingError
@@ -26,10 +26,10 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.plan.archive.amendments import Amendments
 from sluice.plan.archive.commits import GapCause, KeyId, PartitionId
-from sluice.plan.archive.following import format_key_day
 from sluice.plan.archive.health import read_time
-from sluice.plan.archive.key_replacement import promise_unreadable
-from sluice.plan.archive.selection import select_topics
+from sluice.plan.archive.reencryption_schedule import promise_unreadable
+from sluice.plan.archive.topic_selection import select_topics
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.plan.erasure.archives import are_removed
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan
 from sluice.plan.erasure.refusal import ErasureTarget

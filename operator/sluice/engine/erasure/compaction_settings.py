@@ -27,7 +27,7 @@ from sluice.plan.erasure.compaction_settings import (
     settings_to_restore,
 )
 from sluice.plan.erasure.refusal import ErasureTarget
-from sluice.plan.settings.overrides import overridden_keys
+from sluice.plan.settings.temporary_topic_overrides import overridden_keys
 from sluice.plan.topic.config_changes import has_config_value
 
 

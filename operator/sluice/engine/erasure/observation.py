@@ -23,8 +23,8 @@ from sluice.plan.erasure.refusal import ErasureTarget
 from sluice.plan.ownership import find_owners
 from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.topic.record_lifetime import LIFETIME_KEYS
-from sluice.plan.window.floors import floor_end, floors_of
 from sluice.plan.window.lookup import DeletionWindows, inherited_floors
+from sluice.plan.window.minimum_retention import floor_end, floors_of
 
 _KEYS: Final = (*LIFETIME_KEYS, *LOWERED, TOMBSTONES_KEPT)
 

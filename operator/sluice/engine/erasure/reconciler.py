@@ -19,11 +19,11 @@ from sluice.engine.erasure import compaction_settings
 from sluice.engine.erasure.archives import ErasureArchives
 from sluice.engine.erasure.audit import audit_erasure_result
 from sluice.engine.erasure.certificate_times import CertificateTimes
-from sluice.engine.erasure.copies import find_copies, has_new_copies
+from sluice.engine.erasure.find_key_copies import find_copies, has_new_copies
 from sluice.engine.erasure.key import delete_key, read_key
 from sluice.engine.erasure.observation import observe_erasure
 from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError
-from sluice.engine.erasure.shared_reading import ErasureProgress, OtherErasures
+from sluice.engine.erasure.shared_key_searches import ErasureProgress, OtherErasures
 from sluice.engine.erasure.status import report_erasure_result, save_erasure_status
 from sluice.engine.erasure.steps import KEEP_READING, ErasureRun
 from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
@@ -37,13 +37,13 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.retention import read_brokers
 from sluice.plan.erasure import expiry, results
 from sluice.plan.erasure.archives import await_archives, is_awaiting_archives, list_hidden, list_readable
-from sluice.plan.erasure.copies import merge_copies
+from sluice.plan.erasure.key_copy_locations import merge_copies
 from sluice.plan.erasure.key_search import single_offset_spans
 from sluice.plan.erasure.refusal import ErasureTarget
 from sluice.plan.erasure.steps import poll_interval
 from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.read_only import is_read_only
-from sluice.plan.settings.without_cluster import describe_waiting_erasure
+from sluice.plan.settings.deleted_cluster_messages import describe_waiting_erasure
 
 logger = logging.getLogger(__name__)
 

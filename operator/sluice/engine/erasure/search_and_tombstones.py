@@ -15,7 +15,13 @@ from typing import Final
 from sluice.api.capabilities import Capability
 from sluice.api.erasure import RecordPlace
 from sluice.api.reasons import Reason
-from sluice.engine.erasure.shared_reading import LEAD_SECONDS, ErasureProgress, OtherErasures, SearchPurpose, SoughtKey
+from sluice.engine.erasure.shared_key_searches import (
+    LEAD_SECONDS,
+    ErasureProgress,
+    OtherErasures,
+    SearchPurpose,
+    SoughtKey,
+)
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
@@ -35,7 +41,7 @@ from sluice.kafka.records.records import (
     write_batch,
 )
 from sluice.kafka.wire.brokers import BrokerConnections
-from sluice.kafka.wire.reading import OffsetRange, read_range
+from sluice.kafka.wire.fetch_loop import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
 from sluice.observability.tracing import note_change
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan, split_schema_id

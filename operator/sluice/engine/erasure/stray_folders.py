@@ -13,7 +13,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.supervisors import SupervisorError, Supervisors
 from sluice.manifests import names
-from sluice.plan.erasure.copies import list_stray_copies
+from sluice.plan.erasure.key_copy_locations import list_stray_copies
 from sluice.plan.replicas.stray_folders import StrayFolder
 
 

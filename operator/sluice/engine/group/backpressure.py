@@ -14,7 +14,7 @@ from sluice.api.capabilities import Capability
 from sluice.api.objects import Cluster, ConsumerGroup, Key, User, find_condition
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import Room
-from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.conditions import make_condition, write_fields
 from sluice.engine.runtime.reconciler import Context
@@ -60,7 +60,7 @@ from sluice.plan.backpressure.write_rate import (
 )
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import AclBinding, TopicDescription, TopicPartition
-from sluice.plan.user.changes import desired_acls, user_name
+from sluice.plan.user.acl_and_quota_changes import desired_acls, user_name
 
 SHORTEST_INTERVAL: Final = timedelta(seconds=5)
 """Least time between two measurements that are compared."""

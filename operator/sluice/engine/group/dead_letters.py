@@ -17,7 +17,7 @@ from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import Body, ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.engine.group.lag_reporting import metric_labels
-from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.conditions import format_time, make_condition
 from sluice.engine.runtime.errors import WaitingError
@@ -44,7 +44,7 @@ from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import is_undated
 from sluice.plan.ownership import find_owners
-from sluice.plan.topic.retention_checks import update_finding
+from sluice.plan.topic.retention_check_findings import update_finding
 
 REASONS_SECONDS: Final = 60.0
 """Shortest time between two readings of a topic's reasons."""

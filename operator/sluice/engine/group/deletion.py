@@ -11,7 +11,7 @@ from sluice.api.objects import Cluster, ConsumerGroup, Key, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import collect_errors, get_readable
 from sluice.engine.runtime.conditions import make_condition

@@ -11,7 +11,7 @@ from sluice.api.group_lag import REPORT_ANNOTATION, LagReport
 from sluice.api.objects import ConsumerGroup, Key, cluster_key, find_condition
 from sluice.api.reasons import Reason
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.conditions import make_condition, write_fields
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport

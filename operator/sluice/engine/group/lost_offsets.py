@@ -12,7 +12,7 @@ from sluice.api.group import Notice
 from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.at_most_once import find_unrepeatable_partitions
-from sluice.engine.group.notices import publish_notice, record_notice
+from sluice.engine.group.offset_notices import publish_notice, record_notice
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.snapshot_listings import ListingCache
 from sluice.engine.group.start_positions import ACTIVE
@@ -36,7 +36,7 @@ from sluice.plan.group.lost_offsets import (
     were_offsets_deleted,
 )
 from sluice.plan.group.members import DEAD
-from sluice.plan.group.notices import new_notice
+from sluice.plan.group.offset_notices import new_notice
 from sluice.plan.group.snapshot import Positions, RewoundOffsets, Snapshot
 from sluice.plan.group.snapshot_schedule import partitions_hash, recorded_snapshots
 from sluice.plan.group.start_positions import KnownTopics, group_id

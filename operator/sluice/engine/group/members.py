@@ -12,7 +12,7 @@ from sluice.api.objects import ConsumerGroup, Key, find_condition
 from sluice.api.reasons import Reason
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.group.lag_reporting import is_report_requested
-from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, Reports, StepReport

@@ -11,11 +11,11 @@ from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.lag_meter import LagMeter
 from sluice.engine.group.lost_offsets import OffsetProtection, UnstartedGroups
-from sluice.engine.group.position_checks import check_positions
-from sluice.engine.group.scan import GroupScan, ObservedGroup
+from sluice.engine.group.out_of_range_offsets import check_positions
+from sluice.engine.group.recommit_restored_topic_offsets import WindowOffsets
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.start_positions import GroupStarts
-from sluice.engine.group.window_offsets import WindowOffsets
+from sluice.engine.group.step_interface import GroupScan, ObservedGroup
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin

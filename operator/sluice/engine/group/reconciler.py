@@ -14,12 +14,12 @@ from sluice.engine.group.deletion import DeletionStep
 from sluice.engine.group.lag_reporting import BudgetStep, LagReportStep, ObjectiveStep
 from sluice.engine.group.lost_offsets import OffsetProtection
 from sluice.engine.group.members import MembersStep
-from sluice.engine.group.notices import NoticesStep
 from sluice.engine.group.observation import GroupScanner
-from sluice.engine.group.scan import GroupScan, GroupStep
+from sluice.engine.group.offset_notices import NoticesStep
 from sluice.engine.group.share_settings import ShareSettingsStep
 from sluice.engine.group.snapshots import SnapshotStep
 from sluice.engine.group.status import StatusWriter
+from sluice.engine.group.step_interface import GroupScan, GroupStep
 from sluice.engine.runtime.bulk import call_each, get_readable
 from sluice.engine.runtime.conditions import write_paused
 from sluice.engine.runtime.errors import ClusterNotReadyError

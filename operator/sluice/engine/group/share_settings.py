@@ -9,7 +9,7 @@ from sluice.api.base import ConditionType
 from sluice.api.group import StartFrom
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
-from sluice.engine.group.scan import GroupScan, GroupStep, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, GroupStep, ObservedGroup
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.conditions import make_condition, write_fields
 from sluice.engine.runtime.finalizers import read_fresh

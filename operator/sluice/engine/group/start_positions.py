@@ -10,7 +10,7 @@ from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.at_most_once import find_unrepeatable_partitions
 from sluice.engine.group.group_offsets import GroupOffsets
-from sluice.engine.group.notices import notify_once
+from sluice.engine.group.offset_notices import notify_once
 from sluice.engine.group.scan_cache import ScanCache
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.engine.runtime.archived_records import find_archive_with
@@ -21,7 +21,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.at_most_once import describe_start_at_end, find_second_starts
-from sluice.plan.group.notices import (
+from sluice.plan.group.offset_notices import (
     describe_recreated_topics,
     new_notice,
     warn_of_earliest_start,

@@ -14,7 +14,7 @@ from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.engine.group.scan import GroupScan, ObservedGroup
+from sluice.engine.group.step_interface import GroupScan, ObservedGroup
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.reconciler import Context

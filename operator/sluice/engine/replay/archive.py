@@ -13,7 +13,7 @@ from sluice.api.objects import Archive, Key, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay_plan import Place, PlannedArchive, ReplayPlan
 from sluice.archive.errors import ForeignBucketError
-from sluice.archive.grants import GrantTooLargeError, WantedRanges, require_one_grant
+from sluice.archive.replay_read_grants import GrantTooLargeError, WantedRanges, require_one_grant
 from sluice.engine.archive.grants import GrantKeeper
 from sluice.engine.replay.clusters import ReplayClusters, workers_of
 from sluice.engine.replay.planning.archived_log import ArchivedLog

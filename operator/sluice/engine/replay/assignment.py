@@ -16,7 +16,7 @@ from sluice.api.replay_selection import HeaderSelection, KeySelection, Provenanc
 from sluice.api.replay_target import TargetPartitioning
 from sluice.api.replay_validation import Samples, Validation
 from sluice.engine.replay.identity import run_name_of
-from sluice.engine.workers.routes import AccessRoutes
+from sluice.engine.workers.listener_choice import AccessRoutes
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.plan_input import milliseconds_or_none
@@ -25,7 +25,7 @@ from sluice.plan.replay.planning.target import map_partitions, origin_prefix, po
 from sluice.plan.replay.planning.topics import dead_letter_topic, watched_group
 from sluice.schema.schema import NO_SCHEMAS, Schemas
 from sluice.worker.assignment import Assignment, Partitioning, Slice, TopicRoute, WorkerLimits
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.pauses import LagRule
 from sluice.worker.pace.rate import Rates
 from sluice.worker.selection.dead_letter_origin import failure_header_prefixes

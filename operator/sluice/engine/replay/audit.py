@@ -20,9 +20,9 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.approval import REQUESTED_BY, broken_glass, read_approvals
-from sluice.plan.replay.control import ControlAct, find_control_entry, pace_digest
 from sluice.plan.replay.planning.target import destination_cluster, origin_prefix
-from sluice.plan.replay.rewind.new_positions import RewindPlan
+from sluice.plan.replay.rewind.new_group_offsets import RewindPlan
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, find_control_entry, pace_digest
 
 logger = logging.getLogger(__name__)
 

@@ -20,13 +20,13 @@ from sluice.engine.workers.jobs import delete_grant, delete_worker_job, has_runn
 from sluice.engine.workers.passwords import login_of
 from sluice.engine.workers.worker_set import WorkerCluster, run_on_clusters
 from sluice.journal.ledger import Ledger, LedgerState
-from sluice.journal.positions import end_transactions
+from sluice.journal.replay_positions import end_transactions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.read_only import says_read_only
-from sluice.plan.replay.control import apply_control_tokens, wanted_state
 from sluice.plan.replay.parallelism_change import producer_count
 from sluice.plan.replay.progress import final_progress
+from sluice.plan.replay.suspend_resume_cancel import apply_control_tokens, wanted_state
 from sluice.plan.times import format_time
 from sluice.plan.workers.logins import generation_of
 

@@ -9,13 +9,13 @@ from sluice.api.reasons import Reason
 from sluice.api.replay_plan import Place
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.worker_set import WorkerKind
-from sluice.journal.positions import read_positions
+from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.workers import WorkerObjects
 from sluice.plan.replay.ledger_key import NOUN, ledger_key
 from sluice.plan.replay.planning.target import position_topics
 from sluice.plan.replay.progress import CommittedPosition
-from sluice.plan.replay.reports import EventType
+from sluice.plan.replay.status_messages import EventType
 
 
 def objects_of(job: ReplayJob) -> WorkerObjects:

@@ -12,18 +12,17 @@ from typing import Final
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
-from sluice.engine.replay.control import fence_workers
 from sluice.engine.replay.identity import objects_of, positions_of
 from sluice.engine.replay.planning.changed_spec import describe_uncopied
 from sluice.engine.replay.step import ReplayPass
+from sluice.engine.replay.suspend_resume_cancel import fence_workers
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.workers.jobs import suspend_worker_job
-from sluice.engine.workers.routes import find_shared_login_warning
+from sluice.engine.workers.listener_choice import find_shared_login_warning
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
-from sluice.plan.replay import reports
-from sluice.plan.replay.control import wanted_state
+from sluice.plan.replay import status_messages
 from sluice.plan.replay.ledger_key import NOUN
 from sluice.plan.replay.planning.changed_spec import AlreadyCopied
 from sluice.plan.replay.position.offset_metadata import Counts
@@ -37,7 +36,8 @@ from sluice.plan.replay.progress import (
     measure_progress,
 )
 from sluice.plan.replay.recreated_topics import explain_recreated_source, explain_recreated_target, written_topic_ids
-from sluice.plan.replay.reports import ReplayReport
+from sluice.plan.replay.status_messages import ReplayReport
+from sluice.plan.replay.suspend_resume_cancel import wanted_state
 from sluice.plan.times import format_time
 
 logger = logging.getLogger(__name__)
@@ -58,7 +58,7 @@ async def complete_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
         return ReplayReport(requeue_after=_READ_AGAIN_SECONDS)
     measured, _ = measure_progress(plan, positions, None, context.clock())
     await _enter_end(job, current, LedgerState.COMPLETED, measured)
-    return reports.report_completed(job, plan, measured)
+    return status_messages.report_completed(job, plan, measured)
 
 
 async def complete_if_copied(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
@@ -77,8 +77,8 @@ async def complete_by_earlier_specs(job: ReplayJob, current: ReplayPass, done: A
         # Without a UID, since no object has run it.
         await current.ledger.write(replace(current.entry, uid="", counts=Counts(done.records), refusal=refusal))
     if refusal is not None:
-        return reports.report_refused(refusal)
-    return reports.report_end(ReplayPhase.ALREADY_COMPLETED, Reason.ALREADY_COMPLETED, done.refusal or "")
+        return status_messages.report_refused(refusal)
+    return status_messages.report_end(ReplayPhase.ALREADY_COMPLETED, Reason.ALREADY_COMPLETED, done.refusal or "")
 
 
 async def fail_replay(job: ReplayJob, current: ReplayPass, decision: ReplayDecision) -> ReplayReport:
@@ -101,7 +101,9 @@ async def fail_replay(job: ReplayJob, current: ReplayPass, decision: ReplayDecis
         if is_copy_complete(plan, positions):
             return await complete_replay(job, current)
         measured = final_progress(plan, positions, context.clock())
-    return reports.report_failed(decision.reason, describe_replay_failure(decision), measured or job.status.progress)
+    return status_messages.report_failed(
+        decision.reason, describe_replay_failure(decision), measured or job.status.progress
+    )
 
 
 async def cancel_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -115,10 +117,10 @@ async def cancel_replay(job: ReplayJob, current: ReplayPass) -> ReplayReport:
         entry = await _enter_end(job, current, LedgerState.CANCELLED, measured)
     plan_or_none = plan if plan.partitions else None
     if wanted_state(job.status.control) is Wanted.REVOKE:
-        return reports.report_revoked(
+        return status_messages.report_revoked(
             job, entry.at, plan_or_none, measured, find_shared_login_warning(NOUN, plan.warnings)
         )
-    return reports.report_cancelled(job, entry.at, plan_or_none, measured)
+    return status_messages.report_cancelled(job, entry.at, plan_or_none, measured)
 
 
 async def _enter_end(
@@ -134,8 +136,8 @@ async def show_cancellation(job: ReplayJob, current: ReplayPass) -> ReplayReport
     entry = current.entry
     if entry.successor is not None:
         missing = await describe_uncopied(current.context, current.kafkas.target, job, entry)
-        return reports.report_successor(entry.plan, entry.at, missing)
-    return reports.report_cancelled_before(
+        return status_messages.report_successor(entry.plan, entry.at, missing)
+    return status_messages.report_cancelled_before(
         entry.plan if entry.plan.partitions else None, entry.at, entry.counts.records
     )
 
@@ -143,7 +145,7 @@ async def show_cancellation(job: ReplayJob, current: ReplayPass) -> ReplayReport
 async def show_lost_position(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     """Report from the ledger that a committed position was lost."""
     why = current.entry.refusal or f"a committed position of this replay was lost at {current.entry.at}"
-    return reports.report_failed(Reason.POSITION_LOST, f"{why}; {FROM_THERE}", job.status.progress)
+    return status_messages.report_failed(Reason.POSITION_LOST, f"{why}; {FROM_THERE}", job.status.progress)
 
 
 async def show_completion(job: ReplayJob, current: ReplayPass) -> ReplayReport:
@@ -156,10 +158,10 @@ async def show_completion(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     if entry.uid == job.uid:
         whole = {p.place: CommittedPosition(p.end) for p in entry.plan.partitions}
         measured, _ = measure_progress(entry.plan, whole, None, current.context.clock())
-        return reports.report_completed(job, entry.plan, entry.apply_counts(measured))
+        return status_messages.report_completed(job, entry.plan, entry.apply_counts(measured))
     if (why := await _explain_recreated_topics(current, job, entry) or entry.refusal) is not None:
-        return reports.report_refused(why)
-    return reports.report_completed_before(entry.plan, entry.at, entry.counts.records)
+        return status_messages.report_refused(why)
+    return status_messages.report_completed_before(entry.plan, entry.at, entry.counts.records)
 
 
 async def _explain_recreated_topics(current: ReplayPass, job: ReplayJob, entry: LedgerEntry) -> str | None:

@@ -1,4 +1,4 @@
-"""The ReplayJob reconciler: the steps for each action of the table in `sluice.plan.replay.states`.
+"""The ReplayJob reconciler: the steps for each action of the table in `sluice.plan.replay.state_machine`.
 
 Steps return reports, and only this module stores them, each before the next step runs. An operator may die after any
 step. The next one finds in Kafka and Kubernetes what was done, and continues from there.
@@ -12,13 +12,13 @@ from sluice.api.objects import InvalidSpecError, Key, ReplayJob, parse
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
 from sluice.archive.errors import ArchiveError
-from sluice.engine.replay import cleanup, control, outcomes, starting
+from sluice.engine.replay import cleanup, outcomes, starting, suspend_resume_cancel
 from sluice.engine.replay.audit import ReplayAudit
-from sluice.engine.replay.cluster_stops import ClusterStop, RefusedNamespaces, stop_if_read_only
 from sluice.engine.replay.clusters import connect_kafkas, worker_clusters
 from sluice.engine.replay.deleted_targets import find_deleted_target
+from sluice.engine.replay.disallowed_by_cluster import ClusterStop, RefusedNamespaces, stop_if_read_only
 from sluice.engine.replay.identity import objects_of
-from sluice.engine.replay.rewind.in_range import keep_group_in_range
+from sluice.engine.replay.rewind.keep_offsets_in_range import keep_group_in_range
 from sluice.engine.replay.rewind.steps import (
     RewindSteps,
     approve_rewind,
@@ -38,8 +38,8 @@ from sluice.engine.workers.jobs import delete_worker_job
 from sluice.journal.ledger import Ledger
 from sluice.kafka.errors import KafkaUnreachableError, name_cluster_in_errors
 from sluice.plan.replay.planning.target import is_cross_cluster
-from sluice.plan.replay.reports import ReplayReport
-from sluice.plan.replay.states import ReplayAction, next_action, state_of, wish_of
+from sluice.plan.replay.state_machine import ReplayAction, next_action, state_of, wish_of
+from sluice.plan.replay.status_messages import ReplayReport
 
 
 class ReplayJobReconciler:
@@ -134,7 +134,7 @@ class ReplayJobReconciler:
             raise outside
         if not job.spec.sources:
             return await self._run(job, [starting.freeze_source], self._context)
-        return await control.run_unless_stopped(self._context, job, self._advance_or_report_outage(job))
+        return await suspend_resume_cancel.run_unless_stopped(self._context, job, self._advance_or_report_outage(job))
 
     async def _advance_or_report_outage(self, job: ReplayJob) -> Outcome:
         try:
@@ -201,13 +201,13 @@ class ReplayJobReconciler:
             job, stopped = await self._stop_workers(job)
             if stopped is not None:
                 raise UserError(Reason.INVALID_SPEC, f"{message}. Also: {stopped.message}", stopped.retry_after)
-            message = f"{message}. {await control.describe_workers_without_spec(self._context, job)}"
+            message = f"{message}. {await suspend_resume_cancel.describe_workers_without_spec(self._context, job)}"
         raise UserError(Reason.INVALID_SPEC, message)
 
     async def _stop_workers(self, job: ReplayJob) -> tuple[ReplayJob, WaitingError | UserError | None]:
         """Stop the workers if people ask for it, or if a cluster no longer allows them; the error is for the latter."""
-        job = await self._store(job, control.report_requests(job))
-        await control.stop_if_asked(self._context, job)
+        job = await self._store(job, suspend_resume_cancel.report_requests(job))
+        await suspend_resume_cancel.stop_if_asked(self._context, job)
         if (stop := await stop_if_read_only(self._context, job) or await self._refused_namespaces.stop(job)) is None:
             return job, None
         self._running.forget(job.key)

@@ -21,12 +21,12 @@ from sluice.engine.replay.archive import describe_reading, explain_lost_access, 
 from sluice.engine.replay.assignment import build_assignment, shard_starts, worker_rates
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.clusters import ReplayClusters, workers_of
-from sluice.engine.replay.control import PositionKeeper
 from sluice.engine.replay.identity import objects_of, positions_of, publish_replay_event, run_name_of
 from sluice.engine.replay.outcomes import complete_replay, fail_replay
 from sluice.engine.replay.planning.changed_spec import retire_earlier_specs
 from sluice.engine.replay.planning.expression_checks import warn_of_frozen_expressions
 from sluice.engine.replay.step import ReplayPass
+from sluice.engine.replay.suspend_resume_cancel import PositionKeeper
 from sluice.engine.replay.target_settings import batch_limit, find_compacted, read_codecs
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, require_unchanged
@@ -34,15 +34,14 @@ from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.credentials import WorkerCredentials
 from sluice.engine.workers.jobs import WorkerJobs, delete_worker_job, explain_refusals, suspend_worker_job
-from sluice.engine.workers.routes import find_routes
+from sluice.engine.workers.listener_choice import find_routes
 from sluice.engine.workers.worker_set import WorkerPlan
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from sluice.journal.positions import commit_starts, hand_over_positions
+from sluice.journal.replay_positions import commit_starts, hand_over_positions
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.consents import hash_consents
-from sluice.plan.replay.control import wanted_state
-from sluice.plan.replay.expression_rules import choose_rules, explain_changed_rules
+from sluice.plan.replay.confirmations import hash_consents
+from sluice.plan.replay.expression_rules_version import choose_rules, explain_changed_rules
 from sluice.plan.replay.parallelism_change import pending_handovers, reassign_plan, shard_count
 from sluice.plan.replay.planning.selection import selects_only_keyed
 from sluice.plan.replay.planning.target import destination_cluster, position_topics
@@ -58,13 +57,14 @@ from sluice.plan.replay.progress import (
     lowest_positions,
     measure_progress,
 )
-from sluice.plan.replay.reports import (
+from sluice.plan.replay.status_messages import (
     ReplayReport,
     find_not_started_message,
     report_progress,
     report_started,
     report_suspended_copy,
 )
+from sluice.plan.replay.suspend_resume_cancel import wanted_state
 from sluice.plan.times import format_time
 from sluice.worker.assignment import KafkaAccesses
 

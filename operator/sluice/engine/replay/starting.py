@@ -33,15 +33,14 @@ from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.workers.routes import GrantPreview, preview_grant
+from sluice.engine.workers.listener_choice import GrantPreview, preview_grant
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
 from sluice.kafka.records.leader_epochs import UNKNOWN, epoch_of
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay import reports
-from sluice.plan.replay.consents import has_same_consents, hash_consents
-from sluice.plan.replay.control import wanted_state
+from sluice.plan.replay import status_messages
+from sluice.plan.replay.confirmations import has_same_consents, hash_consents
 from sluice.plan.replay.planning.changed_spec import AlreadyCopied
 from sluice.plan.replay.planning.delivery import explain_missing_consent
 from sluice.plan.replay.planning.frozen_plan import empty_plan
@@ -49,8 +48,9 @@ from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting, source_topic
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.recreated_topics import name_sources
-from sluice.plan.replay.reports import ReplayReport, describe_plan, report_refused
-from sluice.plan.replay.states import ReplayState
+from sluice.plan.replay.state_machine import ReplayState
+from sluice.plan.replay.status_messages import ReplayReport, describe_plan, report_refused
+from sluice.plan.replay.suspend_resume_cancel import wanted_state
 from sluice.plan.times import format_time
 from sluice.schema.schema import Schemas
 
@@ -77,7 +77,7 @@ async def freeze_source(job: ReplayJob, context: Context) -> ReplayReport | None
     if found.reason is Reason.REFUSED:
         return report_refused(found.message)
     if wanted_state(job.status.control, paused=job.paused).gives_up:
-        return reports.report_cancelled(job, format_time(context.clock()), None, None)
+        return status_messages.report_cancelled(job, format_time(context.clock()), None, None)
     raise WaitingError(found.reason, found.message, _GROUP_RETRY_SECONDS)
 
 
@@ -138,12 +138,12 @@ async def _report_with_estimate(
 
 
 def _report_plan(job: ReplayJob, plan: ReplayPlan, estimate: ReplayEstimate | None = None) -> ReplayReport:
-    return reports.report_planned(job, describe_plan(job, plan), plan.warnings, plan=plan, estimate=estimate)
+    return status_messages.report_planned(job, describe_plan(job, plan), plan.warnings, plan=plan, estimate=estimate)
 
 
 async def postpone(job: ReplayJob, current: ReplayPass) -> ReplayReport:
     """Report that the replay was suspended before its start."""
-    return reports.report_suspended_copy(job, current.entry.plan, None)
+    return status_messages.report_suspended_copy(job, current.entry.plan, None)
 
 
 async def refuse_out_of_order(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:

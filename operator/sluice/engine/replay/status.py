@@ -17,7 +17,7 @@ from sluice.engine.replay.identity import publish_replay_event
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.replay.reports import ReplayReport, ReplayStanding
+from sluice.plan.replay.status_messages import ReplayReport, ReplayStanding
 
 
 async def store_report(context: Context, job: ReplayJob, report: ReplayReport) -> ReplayJob:

@@ -10,7 +10,7 @@ from sluice.api.objects import ReplayJob
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.ledger import Ledger, LedgerEntry
-from sluice.plan.replay.reports import ReplayReport
+from sluice.plan.replay.status_messages import ReplayReport
 
 PassT = TypeVar("PassT")
 

@@ -9,7 +9,7 @@ from sluice.api.topic import CLEANUP_POLICY
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.records.compression import CODEC_NAMES, NONE
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
-from sluice.plan.settings.overrides import OwnSettings
+from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 
 _LIMIT: Final = "max.message.bytes"
 _COMPRESSION: Final = "compression.type"

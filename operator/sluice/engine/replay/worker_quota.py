@@ -7,7 +7,7 @@ from typing import Final
 from sluice.api.choices import OnInvalid
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_target import TargetPartitioning
-from sluice.worker.selection.fetched_batches import MOST_TOGETHER
+from sluice.worker.selection.pass_through_or_repack import MOST_TOGETHER
 
 _ROOM: Final = 10
 """The quota is a tenth above the limit: Kafka counts whole requests, while workers count only the batches."""

@@ -1,4 +1,4 @@
-"""The steps of a restore in Kafka, one for each action of the table in `sluice.plan.restore.states`.
+"""The steps of a restore in Kafka, one for each action of the table in `sluice.plan.restore.state_machine`.
 
 Kafka has the record of the restore, and the status only shows it. The operator may die after any write.
 """
@@ -13,8 +13,6 @@ from typing import Final
 
 from sluice.api.objects import Cluster, Key
 from sluice.api.restore import RestorePhase, RestoreStatus
-from sluice.engine.restore.copying import RestoreWorkers
-from sluice.engine.restore.coverage import warn_of_lost_exactness
 from sluice.engine.restore.disks import check_room_left
 from sluice.engine.restore.finishing import (
     audit_restore_end,
@@ -22,20 +20,21 @@ from sluice.engine.restore.finishing import (
     finish_restore,
     require_no_other_writer,
 )
-from sluice.engine.restore.idle_positions import IdlePositionKeeper
 from sluice.engine.restore.planning import explain_use, plan_restore, refuse_restore
+from sluice.engine.restore.recommit_idle_positions import IdlePositionKeeper
+from sluice.engine.restore.restore_point_coverage import warn_of_lost_exactness
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.restore.targets import create_targets
-from sluice.engine.runtime.broken_glass import report_broken_glass
+from sluice.engine.restore.worker_setup import RestoreWorkers
+from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import find_worker_job
-from sluice.journal.positions import read_positions
+from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
-from sluice.plan.restore import consent, reports
+from sluice.plan.restore import missing_records_confirmation, status_messages
 from sluice.plan.restore.progress import Positions
-from sluice.plan.restore.reports import RestoreReport, RestoreSample
-from sluice.plan.restore.states import (
+from sluice.plan.restore.state_machine import (
     RestoreAction,
     RestoreState,
     find_restore_wish,
@@ -43,6 +42,7 @@ from sluice.plan.restore.states import (
     find_state_without_record,
     next_restore_action,
 )
+from sluice.plan.restore.status_messages import RestoreReport, RestoreSample
 from sluice.plan.text import join_some, name_items
 
 _STATES: Final = {
@@ -171,20 +171,20 @@ class RestoreActions:
     async def _copy(self, current: RestorePass) -> RestoreReport:
         known, spec, now = self._known[current.cluster.key], current.restore_from, self._context.clock()
         record, positions, plan = known.record, known.positions, known.record.plan
-        known.samples = reports.add_sample(known.samples, plan, positions, now)
+        known.samples = status_messages.add_sample(known.samples, plan, positions, now)
         known.had_room_at = known.had_room_at or now
         if (wait := await check_room_left(current, plan, now - known.had_room_at)) is not None:
             if await find_worker_job(self._context.kube, current.describe_workers(plan).objects) is not None:
                 await self._workers.pause(current)
-            status = reports.report_progress(record.status, plan, positions, known.samples, wait.message)
+            status = status_messages.report_progress(record.status, plan, positions, known.samples, wait.message)
             return RestoreReport(status, wait.is_blocked)
         known.had_room_at = now
-        skipped = consent.list_allowed_objects(spec)
+        skipped = missing_records_confirmation.list_allowed_objects(spec)
         delay = await self._workers.keep_running(current, record, spec.archive.name, positions, skipped)
-        if (lacking := consent.ask_for_damage(spec, positions)) is not None:
+        if (lacking := missing_records_confirmation.ask_for_damage(spec, positions)) is not None:
             lacking = lacking._replace(message="; ".join(filter(None, [lacking.message, delay])))
-            return reports.report_missing_consent(record.status, plan, positions, known.samples, lacking)
-        return RestoreReport(reports.report_progress(record.status, plan, positions, known.samples, delay))
+            return status_messages.report_missing_consent(record.status, plan, positions, known.samples, lacking)
+        return RestoreReport(status_messages.report_progress(record.status, plan, positions, known.samples, delay))
 
     async def _end(self, current: RestorePass, *, is_abandoned: bool) -> RestoreState | RestoreReport:
         record = self._known[current.cluster.key].record
@@ -197,13 +197,19 @@ class RestoreActions:
             if gone := sorted(record.topic_ids.keys() - existing.keys()):
                 raise block_restore(f"{name_items('topic', gone, 'were')} deleted during the restore")
             await require_no_other_writer(current, existing, positions)
-            if (lacking := consent.ask_for_further_holes(current.restore_from, record.plan, positions)) is not None:
-                return reports.report_missing_consent(record.status, record.plan, positions, (), lacking)
+            if (
+                lacking := missing_records_confirmation.ask_for_further_holes(
+                    current.restore_from, record.plan, positions
+                )
+            ) is not None:
+                return status_messages.report_missing_consent(record.status, record.plan, positions, (), lacking)
         warnings = await finish_restore(current, record, existing, positions)
         if not is_abandoned:
             warnings += await warn_of_lost_exactness(current, record.plan, positions)
         now = self._context.clock()
-        result = reports.report_result(record.status, record.plan, positions, warnings, now, is_abandoned=is_abandoned)
+        result = status_messages.report_result(
+            record.status, record.plan, positions, warnings, now, is_abandoned=is_abandoned
+        )
         await audit_restore_end(current, record, result)
         return await self._write_record(current, replace(record, stage=RestoreStage.ENDED, status=result))
 

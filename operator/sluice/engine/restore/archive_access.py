@@ -10,7 +10,7 @@ from sluice.engine.archive.grants import SYNCS, ask_for_sync
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import explain_refusals
 from sluice.engine.workers.worker_set import WorkerSet
-from sluice.manifests.grants import archive_access_secret
+from sluice.manifests.archive_reader_secrets import archive_access_secret
 from sluice.manifests.workers import WorkerObjects, is_controlled_by
 from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
 

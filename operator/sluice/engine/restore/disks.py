@@ -10,8 +10,8 @@ from sluice.engine.restore.step import RestorePass
 from sluice.engine.runtime.errors import WaitingError
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import LogDir, TopicDescription
+from sluice.plan.restore.disk_space_check import RoomVerdict, RoomWait, find_room_wait, judge_room
 from sluice.plan.restore.frozen_plan import RestorePlan
-from sluice.plan.restore.room import RoomVerdict, RoomWait, find_room_wait, judge_room
 from sluice.plan.restore.targets import count_replicas
 
 

@@ -15,7 +15,7 @@ from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import apply_final_settings
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.holds import all_held_topics
-from sluice.engine.user.rights import set_placeholder
+from sluice.engine.user.acls_and_quotas import set_placeholder
 from sluice.journal import audit, ledger
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.journal.internal_topic import protect_internal_topics
@@ -25,9 +25,9 @@ from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.restore import marker_acls
-from sluice.plan.restore.consent import warn_of_missing_records
+from sluice.plan.restore import revocation_and_hold_acls
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
+from sluice.plan.restore.missing_records_confirmation import warn_of_missing_records
 from sluice.plan.restore.progress import (
     Positions,
     has_other_producer,
@@ -40,7 +40,7 @@ from sluice.plan.restore.targets import warn_of_further_gaps
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import format_ms
-from sluice.plan.user.changes import ObservedUser
+from sluice.plan.user.acl_and_quota_changes import ObservedUser
 from sluice.plan.user.login_names import login_stem
 
 _TAIL: Final = 4
@@ -176,18 +176,18 @@ async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]
     """Record revocations as this kind of cluster does, and guard held topics until their RetentionHolds are back."""
     cluster, admin, external = current.cluster, current.admin, current.cluster.spec.external is not None
     audited = await current.context.audit.read(admin, [AuditFact.LOGINS_REVOKED])
-    revoked = marker_acls.find_revocations(plan, audited)
+    revoked = revocation_and_hold_acls.find_revocations(plan, audited)
     if not external:
         await protect_internal_topics(admin, (audit.TOPIC, ledger.TOPIC))
     warnings = []
     with_hold = all_held_topics(current.context.index).within(cluster.key)
-    if held := [name for name in marker_acls.list_held_topics(plan) if name not in with_hold]:
+    if held := [name for name in revocation_and_hold_acls.list_held_topics(plan) if name not in with_hold]:
         warnings.append(
             f"{name_items('topic', held, 'are')} under a retention hold, so all records are kept. Apply the"
             " RetentionHold objects again"
         )
     try:
-        await admin.create_acls(sorted(marker_acls.choose_acls(plan, revoked, external=external)))
+        await admin.create_acls(sorted(revocation_and_hold_acls.choose_acls(plan, revoked, external=external)))
     except KafkaRefusedError as error:
         if error.code not in NO_ACLS:
             raise

@@ -11,25 +11,25 @@ from sluice.api.objects import Archive, cluster_key
 from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
 from sluice.archive.catalog import Catalog
 from sluice.engine.replay.planning.residency import read_topic_regions
-from sluice.engine.restore.copying import require_room
-from sluice.engine.restore.coverage import find_entry_for_holes, read_coverage
 from sluice.engine.restore.disks import check_room
+from sluice.engine.restore.restore_point_coverage import find_entry_for_holes, read_coverage
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import add_tiered_storage, find_lifted_settings, require_empty_targets
+from sluice.engine.restore.worker_setup import require_room
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.topic_policies import approvals_for, find_at_most_once_topics
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.approval import REQUESTED_BY, decide_approval
 from sluice.plan.archive.commits import ArchiveCommit
-from sluice.plan.archive.following import find_compacted_topics, is_restorable
+from sluice.plan.archive.writer_full_copy_decisions import find_compacted_topics, is_restorable
 from sluice.plan.group.at_most_once import warn_of_restored_groups
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
-from sluice.plan.restore.consent import ask_for_holes, list_allowed_objects, warn_of_known_damage
 from sluice.plan.restore.frozen_plan import RESTORE, NumberedPoint, RestorePlan, TopicCoverage
-from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
-from sluice.plan.restore.reports import describe_sizes
+from sluice.plan.restore.missing_records_confirmation import ask_for_holes, list_allowed_objects, warn_of_known_damage
+from sluice.plan.restore.previous_topic_ids import TopicLifetime, find_other_ids
+from sluice.plan.restore.status_messages import describe_sizes
 from sluice.plan.restore.targets import warn_of_expiry
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms, format_time, to_utc

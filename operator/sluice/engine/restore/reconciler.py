@@ -1,6 +1,6 @@
 """The restore of a cluster, as the last step of its reconciliation: its status, conditions and Events.
 
-`sluice.plan.restore.states` has the table of states, and `sluice.engine.restore.actions` the steps in Kafka.
+`sluice.plan.restore.state_machine` has the table of states, and `sluice.engine.restore.actions` the steps in Kafka.
 """
 
 from __future__ import annotations
@@ -24,9 +24,8 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.journal.restore_record import RestoreRecords, RestoreStage
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.names import RECORD_TOPIC
-from sluice.plan.restore.gate import ENDED, waits_for_restore
-from sluice.plan.restore.reports import report_interruption
-from sluice.plan.restore.states import (
+from sluice.plan.restore.objects_waiting_for_restore import ENDED, waits_for_restore
+from sluice.plan.restore.state_machine import (
     RestoreAction,
     RestoreState,
     RestoreWish,
@@ -34,6 +33,7 @@ from sluice.plan.restore.states import (
     find_state_in_status,
     next_restore_action,
 )
+from sluice.plan.restore.status_messages import report_interruption
 
 _AGAIN_SECONDS: Final = 3.0
 _PLAN_AGAIN_SECONDS: Final = 15.0

@@ -9,7 +9,7 @@ from typing import Final
 from sluice.api.reasons import Reason
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.ignored_settings import find_ignored_settings_error
+from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.journal import audit
 from sluice.kafka.errors import SETTING_REFUSED, KafkaError
 from sluice.manifests.names import RECORD_TOPIC

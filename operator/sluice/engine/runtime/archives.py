@@ -17,10 +17,10 @@ from sluice.archive import errors
 from sluice.archive.access import ArchiveAccess
 from sluice.archive.chain import commit_name
 from sluice.archive.identity import is_unfinished, read_identity
-from sluice.archive.left_out_objects import select_numbered
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, VaultAddress
 from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
+from sluice.archive.undecryptable_objects import select_numbered
 from sluice.engine.runtime.errors import WaitingError
 from sluice.plan.archive.bucket_urls import may_get_identity
 from sluice.plan.archive.expiry import find_keep_in_force

@@ -14,7 +14,7 @@ from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingEr
 from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty, namespace_stays, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
-from sluice.plan.settings.without_cluster import describe_manual_undo
+from sluice.plan.settings.deleted_cluster_messages import describe_manual_undo
 
 logger = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from sluice.plan.hold.deny_acls import EVERYBODY
 from sluice.plan.hold.held_topics import HeldTopics, held_topics, hold_acls, undeletable_topics
 from sluice.plan.hold.steps import has_empty_policy
 from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicDescription
-from sluice.plan.settings.overrides import Config, Overrides, OwnSettings
+from sluice.plan.settings.temporary_topic_overrides import Config, Overrides, OwnSettings
 
 _KIND: Final = "RetentionHold"
 

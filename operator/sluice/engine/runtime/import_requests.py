@@ -22,8 +22,8 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.read_inventory import take_inventory
 from sluice.kafka.retention import read_retention_inventory
-from sluice.plan.archive.ceilings import SLACK_MS
 from sluice.plan.archive.expiry import find_keep_in_force
+from sluice.plan.archive.maximum_retention import SLACK_MS
 from sluice.plan.importing.conversion import NAMED_BY
 from sluice.plan.importing.inventory import (
     ERROR_KEY,

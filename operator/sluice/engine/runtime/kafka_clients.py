@@ -34,7 +34,7 @@ from sluice.kube.client import Kube
 from sluice.kube.pki import only_certificates
 from sluice.plan.ownership import allows_namespace, find_meant_cluster
 from sluice.plan.read_only import is_read_only
-from sluice.plan.restore.gate import waits_for_restore
+from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
 
 _LOG = logging.getLogger(__name__)
 

@@ -12,7 +12,7 @@ from sluice.api.objects import Key, Resource
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
-from sluice.engine.runtime.machines import MachineCache
+from sluice.engine.runtime.kubernetes_node_labels import MachineCache
 from sluice.engine.runtime.restores import RestoreLookup
 from sluice.engine.runtime.schemas import TopicSchemas
 from sluice.engine.runtime.traces import OperatorTraces

@@ -19,7 +19,6 @@ from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.schema import MAX_SCHEMA, SchemaStatus, TopicSchema
 from sluice.engine.runtime.errors import UserError, WaitingError
-from sluice.kafka.registry_pace import RegistryPace
 from sluice.kafka.schema_registry import (
     RegisteredVersion,
     RegistryAccess,
@@ -32,13 +31,14 @@ from sluice.kafka.schema_registry import (
     SubjectMemory,
     connect_by_http,
 )
+from sluice.kafka.schema_registry_rate_limit import RegistryPace
 from sluice.observability.tracing import note_change
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.schema.compatibility import find_lost_versions, is_enforced
 from sluice.plan.schema.subjects import apply_options, explain_foreign_subject, name_import_subject
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.schema.schema import Schema, compile_schema
-from sluice.schema.texts import SchemaText, SchemaVersion, make_text
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, make_text
 
 if TYPE_CHECKING:
     from sluice.engine.runtime.reconciler import Context

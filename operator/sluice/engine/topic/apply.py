@@ -18,7 +18,7 @@ from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.finalizers import add_finalizer
 from sluice.engine.runtime.holds import all_held_topics
-from sluice.engine.runtime.ignored_settings import find_ignored_settings_error
+from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.audit import shortening_entry
 from sluice.engine.topic.config_changes import (
@@ -29,7 +29,7 @@ from sluice.engine.topic.config_changes import (
 )
 from sluice.engine.topic.creation import create_missing_topics
 from sluice.engine.topic.replication_factor import change_replica_counts, count_free_moves, eligible_brokers
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, ResultsByKey
 from sluice.kafka.feature_support import find_support_error
@@ -38,11 +38,11 @@ from sluice.plan.hold.held_topics import LOCKED
 from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
 from sluice.plan.problem import Problem
 from sluice.plan.settings.topic_plan import plan_with_constraints
+from sluice.plan.topic.applied_retention_tracking import is_retention_waiting
 from sluice.plan.topic.changes import TopicChanges, kafka_name
 from sluice.plan.topic.config_changes import managed_keys
-from sluice.plan.topic.ignored_settings import limit_while_ignored
-from sluice.plan.topic.retention_change import is_retention_waiting
-from sluice.plan.topic.shorter_retention import RetentionCuts, insert_effect
+from sluice.plan.topic.ignored_broker_settings import limit_while_ignored
+from sluice.plan.topic.shorter_retention_confirmation import RetentionCuts, insert_effect
 from sluice.plan.topic.shorter_retention_effect import (
     TopicContents,
     describe_shortening,

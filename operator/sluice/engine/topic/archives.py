@@ -7,12 +7,12 @@ from sluice.api.objects import Archive, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.steps import Reports
-from sluice.engine.topic.scan import TopicScan
-from sluice.plan.archive.ceilings import find_ceilings
+from sluice.engine.topic.step_values import TopicScan
 from sluice.plan.archive.expiry import find_keep_in_force
-from sluice.plan.archive.selection import may_have_records
+from sluice.plan.archive.maximum_retention import find_ceilings
+from sluice.plan.archive.topic_selection import may_have_records
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.topic.retention_checks import RetentionVerdict
+from sluice.plan.topic.retention_check_findings import RetentionVerdict
 
 
 def list_archives(scan: TopicScan) -> list[Archive]:

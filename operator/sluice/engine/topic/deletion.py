@@ -23,7 +23,11 @@ from sluice.engine.runtime.finalizers import finalizer_of, namespace_stays
 from sluice.engine.runtime.holds import all_held_topics, read_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.audit import deletion_entry
-from sluice.engine.topic.windows_and_floors import find_claiming_topics, find_inherited_floors, with_restored_status
+from sluice.engine.topic.deletion_window_minimum_retention import (
+    find_claiming_topics,
+    find_inherited_floors,
+    with_restored_status,
+)
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.hold.held_topics import TopicHold, describe_held_topic
@@ -35,8 +39,8 @@ from sluice.plan.topic.changes import is_reserved, kafka_name
 from sluice.plan.topic.deletion import TopicInKafka, describe_foreign_topic, explain_kept_topic
 from sluice.plan.topic.requesters import deleter_of
 from sluice.plan.window.deleted_topic import KIND, deleted_topic, deleted_topic_name, window_of
-from sluice.plan.window.floors import floors_of
 from sluice.plan.window.lookup import DeletionWindows, find_open_window
+from sluice.plan.window.minimum_retention import floors_of
 
 logger = logging.getLogger(__name__)
 

@@ -19,13 +19,13 @@ from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
 from sluice.engine.topic.retention_checks import unknown_reason_of
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.observability.metrics import Labels
+from sluice.plan.internal_topic_settings import IN_SYNC, UNCLEAN
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
-from sluice.plan.own_topic_settings import IN_SYNC, UNCLEAN
 from sluice.plan.text import format_count
 from sluice.plan.topic.delivery import REPLICATED, assess_replication, assess_writers
 from sluice.plan.topic.partitioners import (
@@ -184,7 +184,7 @@ class LogSampler(_DeliveryStep):
         return _report(self._context, topic, verdicts, sample.due - now)
 
     async def _sample(self, admin: KafkaAdmin, topic: Topic, found: TopicDescription, rounds: int) -> _Verdicts:
-        from sluice.engine.topic.log_tally import LogTally
+        from sluice.engine.topic.record_batch_statistics import LogTally
 
         spec, count, topics = topic.spec, len(found.partitions), {found.name: found}
         tally = LogTally(baseline := choose_baseline(spec.partitioner), count)

@@ -15,14 +15,14 @@ from sluice.engine.runtime.bulk import PLANNED_AT_ONCE
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.holds import all_overrides, read_held_topics
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.feature_support import find_support_error
 from sluice.plan.hold.steps import has_empty_policy
 from sluice.plan.kafka_types import ClusterDescription, ConfigValue, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.required_kafka_requests import READING_SETTINGS
-from sluice.plan.settings.overrides import OF_UNKNOWN_HOLD, Override
+from sluice.plan.settings.temporary_topic_overrides import OF_UNKNOWN_HOLD, Override
 from sluice.plan.topic.adoption import explain_protected_topic, former_size
 from sluice.plan.topic.changes import (
     ObservedTopic,
@@ -34,7 +34,7 @@ from sluice.plan.topic.changes import (
 )
 from sluice.plan.topic.config_changes import config_keys
 from sluice.plan.topic.default_retention import topic_defaults
-from sluice.plan.topic.shorter_retention import resets_retention
+from sluice.plan.topic.shorter_retention_confirmation import resets_retention
 
 logger = logging.getLogger(__name__)
 

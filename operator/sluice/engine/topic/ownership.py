@@ -15,8 +15,8 @@ from sluice.engine.runtime.steps import Reports
 from sluice.engine.runtime.tenants import split_by_tenant_rules
 from sluice.engine.topic.creation import withdraw_creation
 from sluice.engine.topic.deletion import pass_floors_on
-from sluice.engine.topic.scan import TopicScan
-from sluice.engine.topic.windows_and_floors import find_claiming_topics
+from sluice.engine.topic.deletion_window_minimum_retention import find_claiming_topics
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kube.errors import ConflictError
 from sluice.plan.ownership import former_owners, name_in_kafka
 from sluice.plan.topic.changes import kafka_name

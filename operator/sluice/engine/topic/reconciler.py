@@ -21,17 +21,21 @@ from sluice.engine.runtime.steps import (
 from sluice.engine.topic.apply import apply_topic_plans, count_shortenings, plan_topics
 from sluice.engine.topic.archives import list_reported_by_archives, report_left_out
 from sluice.engine.topic.deletion import finalize_topics
+from sluice.engine.topic.deletion_window_minimum_retention import (
+    add_floors_and_windows,
+    add_restored_status,
+    find_restored_topics,
+)
 from sluice.engine.topic.delivery import LogSampler, ReplicationCheck
 from sluice.engine.topic.drift_scan import DriftScan
+from sluice.engine.topic.full_scan import TopicVerifier
 from sluice.engine.topic.observation import observe_topics
 from sluice.engine.topic.ownership import check_tenant, claim_names
 from sluice.engine.topic.retention_checks import RetentionWatcher, check_ceilings, list_unwatched_conditions
 from sluice.engine.topic.retention_classes import TopicClasses
-from sluice.engine.topic.scan import TopicScan
 from sluice.engine.topic.schemas import SchemaCheck
 from sluice.engine.topic.status import refuse_invalid_specs, write_topic_status
-from sluice.engine.topic.verification import TopicVerifier
-from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status, find_restored_topics
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.topic.changes import kafka_name
 

@@ -29,7 +29,7 @@ from sluice.plan.kafka_types import Broker, ClusterDescription, Reassignment, To
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.disk_limit import DiskSizes, limit_percent, measure_disks, place_where_room
 from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves
-from sluice.plan.replicas.moves import Placements
+from sluice.plan.replicas.move_selection import Placements
 from sluice.plan.text import name_items
 
 _LOG = logging.getLogger(__name__)

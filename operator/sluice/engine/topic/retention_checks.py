@@ -25,18 +25,19 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports, StepReport
 from sluice.engine.topic.archives import list_archives
 from sluice.engine.topic.audit import trimming_entry
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.engine.topic.undated_records import add_undated_records
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.partition_ends import group_answers_by_topic, read_ends, read_first_dated, read_offsets_by_age
 from sluice.kafka.time_lookup import NEWEST
-from sluice.plan.archive.ceilings import describe_broken_ceiling
+from sluice.plan.archive.maximum_retention import describe_broken_ceiling
 from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.hold.held_topics import FIND_HOLD, UNKNOWN_HOLD
 from sluice.plan.kafka_types import LogDir, TopicDescription, TopicPartition
 from sluice.plan.read_only import is_read_only
 from sluice.plan.topic import until_consumed
+from sluice.plan.topic.applied_retention_tracking import applied_retention, is_retention_waiting
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.misdated_records import (
     assess_future_records,
@@ -46,8 +47,7 @@ from sluice.plan.topic.misdated_records import (
     latest_safe_timestamp,
     retention_to_search,
 )
-from sluice.plan.topic.retention_change import applied_retention, is_retention_waiting
-from sluice.plan.topic.retention_checks import (
+from sluice.plan.topic.retention_check_findings import (
     RetentionVerdict,
     accepts_late_records,
     topics_named_by_holds,

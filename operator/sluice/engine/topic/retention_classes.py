@@ -10,7 +10,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.retention import read_brokers

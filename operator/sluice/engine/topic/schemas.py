@@ -20,7 +20,7 @@ from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.schemas import RegistryConnection, explain_registry_error, find_current_version
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.schema_registry import RegisteredVersion, RegistryBusyError, RegistryClient, RegistryError
 from sluice.plan.problem import Problem
 from sluice.plan.read_only import describe_pending_changes, is_read_only
@@ -35,8 +35,8 @@ from sluice.plan.schema.subjects import (
 )
 from sluice.plan.text import join_some
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.topic.verification import find_ids_since_change
-from sluice.schema.texts import SchemaText, SchemaVersion, make_text
+from sluice.plan.topic.full_scan import find_ids_since_change
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, make_text
 
 REGISTRY_SECONDS: Final = 30.0
 """Time for which a slow registry may delay a batch of Topics."""

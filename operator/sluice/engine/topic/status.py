@@ -17,22 +17,22 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.steps import Reports
 from sluice.engine.topic.archives import describe_archived_copy
 from sluice.engine.topic.config_changes import ConfigRefusedError
-from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.problem import Problem
 from sluice.plan.topic.adoption import describe_needed_consent, explain_protected_topic, topic_origin
-from sluice.plan.topic.changes import TopicChanges, kafka_name
-from sluice.plan.topic.config_changes import managed_keys
-from sluice.plan.topic.config_validation import find_doubtful_limits
-from sluice.plan.topic.partitioners import find_initial_partitions
-from sluice.plan.topic.retention_change import (
+from sluice.plan.topic.applied_retention_tracking import (
     applied_generation,
     applied_retention,
     describe_lowered_floor,
     describe_raised_ceiling,
 )
-from sluice.plan.topic.retention_checks import RetentionVerdict
+from sluice.plan.topic.changes import TopicChanges, kafka_name
+from sluice.plan.topic.config_changes import managed_keys
+from sluice.plan.topic.config_validation import find_doubtful_limits
+from sluice.plan.topic.partitioners import find_initial_partitions
+from sluice.plan.topic.retention_check_findings import RetentionVerdict
 
 REASSIGNMENT_SECONDS: Final = 5.0
 """Interval between checks of a running reassignment."""

@@ -1,7 +1,8 @@
 """Remove access that Users may no longer have, before anything else in a reconciliation.
 
 This needs only the status, the MessagingCluster and Kafka. So it also works for a User that is paused, has an
-unreadable spec, or has lost its Secret or listener. `sluice.engine.user.orphans` handles Users that no longer exist.
+unreadable spec, or has lost its Secret or listener. `sluice.engine.user.orphaned_principals` handles Users that no
+longer exist.
 """
 
 from __future__ import annotations
@@ -20,9 +21,14 @@ from sluice.engine.runtime.errors import ChangedError, ClusterRefusesNamespaceEr
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
+from sluice.engine.user.acls_and_quotas import (
+    apply_acl_changes,
+    observe_users,
+    release_subjects,
+    require_known_passwords,
+)
 from sluice.engine.user.deletion import delete_principal, secrets_of
 from sluice.engine.user.revocation import UserRevocation
-from sluice.engine.user.rights import apply_acl_changes, observe_users, release_subjects, require_known_passwords
 from sluice.engine.user.secret import disown_secret
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
@@ -31,8 +37,8 @@ from sluice.plan.ownership import allows_namespace, find_owners
 from sluice.plan.read_only import is_read_only
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.user import rotation, tokens
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, acl_changes, gives_up_rights, principal, user_name
 from sluice.plan.user.adoption import PrincipalOrigin, origin_by_status
-from sluice.plan.user.changes import ObservedUser, acl_changes, gives_up_rights, principal, user_name
 from sluice.plan.user.external_rotation import allowing_acls, principals_of
 
 logger = logging.getLogger(__name__)

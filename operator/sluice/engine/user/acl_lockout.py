@@ -15,8 +15,8 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, TOPIC_OR_GROUP_DENIED, KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.user.acl_lockout import SETTING, ExistingAcls, list_resources, lockout_warning, name_without_acls
-from sluice.plan.user.changes import principal
 
 logger = logging.getLogger(__name__)
 

@@ -10,10 +10,11 @@ from sluice.api.user import AuthenticationType
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.user.password_trials import accepts_password
-from sluice.engine.user.scan import UserWork
+from sluice.engine.user.password_login_check import accepts_password
 from sluice.engine.user.secret import UserSecret, clients_authority, trusted_ca
+from sluice.engine.user.step_values import UserWork
 from sluice.kube.pki import KeyPair, certificates_in, inspect_certificate
+from sluice.plan.user.acl_and_quota_changes import principal, user_name
 from sluice.plan.user.adoption import (
     PrincipalOrigin,
     advise_on_conflict,
@@ -22,7 +23,6 @@ from sluice.plan.user.adoption import (
     origin_by_status,
     recorded_origin,
 )
-from sluice.plan.user.changes import principal, user_name
 from sluice.plan.user.login_names import is_login_of
 
 

@@ -26,15 +26,15 @@ from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer
 from sluice.engine.runtime.index import IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
-from sluice.engine.user.rights import restore_quota
-from sluice.engine.user.scan import UserWork
+from sluice.engine.user.acls_and_quotas import restore_quota
+from sluice.engine.user.step_values import UserWork
 from sluice.kafka.errors import KafkaError
 from sluice.observability.metrics import Labels
 from sluice.plan.backpressure import user_quota
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE, QuotaDemand, describe_leftover_quota, find_quota_demand
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.read_only import is_read_only, says_read_only
-from sluice.plan.user.changes import user_name
+from sluice.plan.user.acl_and_quota_changes import user_name
 
 _RETRY_SECONDS: Final = 15.0
 

@@ -16,8 +16,8 @@ from sluice.api.user import AuthenticationType
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.user.scan import UserWork
 from sluice.engine.user.secret import UserSecret, read_user_secret
+from sluice.engine.user.step_values import UserWork
 from sluice.kube.errors import ForbiddenError, InvalidError, NotFoundError
 from sluice.kube.pki import certificates_in
 from sluice.plan.maintenance_windows import ALWAYS, maintenance_permission

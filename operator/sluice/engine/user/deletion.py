@@ -17,17 +17,17 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import DueCleanup, cleanup_duty
 from sluice.engine.runtime.kafka_clients import kafka_id
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.acls_and_quotas import observe_users, remove_access, require_known_passwords, restore_quota
 from sluice.engine.user.adoption import is_created_by_sluice
 from sluice.engine.user.backpressure import end_last_backpressure
-from sluice.engine.user.propagation import explain_late_rights
-from sluice.engine.user.rights import observe_users, remove_access, require_known_passwords, restore_quota
+from sluice.engine.user.broker_propagation_check import explain_late_rights
 from sluice.engine.user.secret import UserSecret, delete_user_secret, find_own_secret, mark_deleted, secret_name
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.principal_names import own_names
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.ownership import allows_namespace
-from sluice.plan.user.changes import ObservedUser, principal, quota_changes, user_name
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, quota_changes, user_name
 from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.scram import scram_mechanisms
 
@@ -45,7 +45,9 @@ async def finalize_users(context: Context, users: Sequence[User]) -> Errors:
 
     async def leave_behind(user: User) -> None:
         await end_last_backpressure(context, user)
-        if await cleanup_duty(context, cluster, user.namespace) is DueCleanup.WARN:  # for `sluice.engine.user.orphans`
+        if (
+            await cleanup_duty(context, cluster, user.namespace) is DueCleanup.WARN
+        ):  # for `sluice.engine.user.orphaned_principals`
             for secret in await secrets_of(context, user):
                 if secret.body is not None:
                     await mark_deleted(context, user, secret, deleted=True)

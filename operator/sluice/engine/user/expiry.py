@@ -11,8 +11,8 @@ from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.user import UserStatus
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.user.former_logins import certificate_times
-from sluice.plan.user.login_ends import ComingEnd, list_coming_ends
+from sluice.plan.user.login_expiry_warnings import ComingEnd, list_coming_ends
+from sluice.plan.user.old_login_removal import certificate_times
 
 
 def measure_expiry(context: Context, key: Key) -> None:

@@ -18,9 +18,9 @@ from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.acls_and_quotas import describe_client_quotas, end_principal, set_placeholder, wanted_acls
 from sluice.engine.user.login_audit import audit_logins
 from sluice.engine.user.logins import CurrentLogin, RotatingCredentials, read_issued_login
-from sluice.engine.user.rights import describe_client_quotas, end_principal, set_placeholder, wanted_acls
 from sluice.engine.user.secret import access_of
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NOT_ACCEPTED, KafkaError
@@ -29,8 +29,8 @@ from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.read_only import describe_pending_changes, is_read_only, user_changes
 from sluice.plan.text import name_items
-from sluice.plan.user import external_rotation, own_password, rotation
-from sluice.plan.user.changes import (
+from sluice.plan.user import external_rotation, rotation, user_provided_password
+from sluice.plan.user.acl_and_quota_changes import (
     AclChanges,
     ObservedUser,
     acl_changes,
@@ -108,7 +108,7 @@ class UserPrincipals(RotatingCredentials):
         rotate_at = rotation.rotation_time(user, cluster, issued.since, now)
         work.notes += [f"the rotation is postponed: {waits}" if waits else "", *(verdict.note for verdict in verdicts)]
         work.notes += [
-            own_password.warn_of_name(user, issued.login),
+            user_provided_password.warn_of_name(user, issued.login),
             external_rotation.describe_lookalikes(self.observed),
         ]
         work.check_times += [None if waits else rotate_at, *(verdict.check_at for verdict in verdicts)]

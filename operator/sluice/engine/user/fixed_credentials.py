@@ -9,16 +9,16 @@ from typing import Final
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
+from sluice.engine.user.acls_and_quotas import wanted_acls
 from sluice.engine.user.adoption import record_principal
-from sluice.engine.user.rights import wanted_acls
-from sluice.engine.user.scan import CredentialsStrategy
 from sluice.engine.user.secret import access_of, password_digest, record_applied, store_user_secret
+from sluice.engine.user.step_values import CredentialsStrategy
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.read_only import describe_pending_changes, is_read_only, user_changes
 from sluice.plan.tenant.prefixes import explain_refused_external
-from sluice.plan.user import changes, rotation
+from sluice.plan.user import acl_and_quota_changes, rotation
+from sluice.plan.user.acl_and_quota_changes import user_name
 from sluice.plan.user.adoption import warn_of_unread_passwords
-from sluice.plan.user.changes import user_name
 from sluice.plan.user.ineffective_acls import find_acl_problems
 from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.scram import SCRAM, is_set_by_sluice, scram_mechanisms, warn_of_other_listener
@@ -37,14 +37,14 @@ class FixedCredentials(CredentialsStrategy):
     async def provide(self) -> None:
         """Write the credentials to the Secret, then set the password in Kafka, then record that in the Secret."""
         context, user, secret, observed = self.context, self.user, self.secret, self.observed
-        name, external = user_name(user), changes.has_external_credentials(user.spec)
+        name, external = user_name(user), acl_and_quota_changes.has_external_credentials(user.spec)
         self._check_no_login()
         self.access = ClientAccess(name, "")
         if not external:
             self.access, self._times = await access_of(context, self.cluster, user, secret)
         self._acls = wanted_acls(self.cluster, user, observed)
-        self._rights = rights = changes.acl_changes(self._acls, set(observed.acls or ()))
-        self._quotas = quotas = changes.quota_changes(user.spec, observed.quotas)
+        self._rights = rights = acl_and_quota_changes.acl_changes(self._acls, set(observed.acls or ()))
+        self._quotas = quotas = acl_and_quota_changes.quota_changes(user.spec, observed.quotas)
         known = self.work.ours and SCRAM in observed.scram and secret.kafka_has_password(self.access, self.cluster_id)
         if known and not is_set_by_sluice(name, observed.scram):
             known = False
@@ -83,7 +83,7 @@ class FixedCredentials(CredentialsStrategy):
             *find_acl_problems(user, cluster),
             f"this User keeps working, but a new User with the same spec would be rejected: {why}" if why else "",
             warn_of_unread_passwords(user, observed, self.work.origin),
-            changes.warn_of_unread_quotas(observed),
+            acl_and_quota_changes.warn_of_unread_quotas(observed),
             warn_of_other_listener(user, cluster),
             rotation.describe_idle_requests(user, cluster),
             rotation.describe_leftover_logins(user, observed.logins, revoked=observed.revoked),

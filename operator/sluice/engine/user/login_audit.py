@@ -16,8 +16,8 @@ from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.times import format_time
-from sluice.plan.user.changes import principal, user_name
-from sluice.plan.user.former_logins import LoginVerdict
+from sluice.plan.user.acl_and_quota_changes import principal, user_name
+from sluice.plan.user.old_login_removal import LoginVerdict
 from sluice.plan.user.rotation import RotationAct, build_replacement
 
 _SECONDS: Final = 3.0

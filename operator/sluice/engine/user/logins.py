@@ -20,11 +20,9 @@ from sluice.api.user import AuthenticationType
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, read_fresh
+from sluice.engine.user.acls_and_quotas import allowed_acls, end_logins, record_revocation
 from sluice.engine.user.adoption import record_principal
 from sluice.engine.user.login_audit import audit_logins, audit_password
-from sluice.engine.user.own_password import REREAD_SECONDS
-from sluice.engine.user.rights import allowed_acls, end_logins, record_revocation
-from sluice.engine.user.scan import CredentialsStrategy, UserWork
 from sluice.engine.user.secret import (
     LOGIN_ANNOTATION,
     UserSecret,
@@ -33,15 +31,17 @@ from sluice.engine.user.secret import (
     password_digest,
     store_user_secret,
 )
+from sluice.engine.user.step_values import CredentialsStrategy, UserWork
+from sluice.engine.user.user_provided_password import REREAD_SECONDS
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.certificates import why_renew
 from sluice.plan.text import name_items
 from sluice.plan.times import describe_duration
-from sluice.plan.user import former_logins, own_password, rotation
-from sluice.plan.user.changes import acl_changes, quota_changes, user_name
-from sluice.plan.user.former_logins import find_former_login, login_expiry
+from sluice.plan.user import old_login_removal, rotation, user_provided_password
+from sluice.plan.user.acl_and_quota_changes import acl_changes, quota_changes, user_name
 from sluice.plan.user.ineffective_acls import find_acl_problems
 from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name
+from sluice.plan.user.old_login_removal import find_former_login, login_expiry
 from sluice.plan.user.rotation import FoundCredentials, IssuedLogin, LoginReplacement, read_key_request
 from sluice.plan.user.scram import SCRAM, is_set_by_sluice
 
@@ -107,11 +107,11 @@ class RotatingCredentials(CredentialsStrategy):
         if secret.own_password is None:
             return found, replacement
         rotates = replacement and not replacement.ends_others
-        if rotates and own_password.has_login_ended(found) and not secret.is_outdated:
-            raise UserError(Reason.PASSWORD_REVOKED, own_password.describe_revoked(user), REREAD_SECONDS)
+        if rotates and user_provided_password.has_login_ended(found) and not secret.is_outdated:
+            raise UserError(Reason.PASSWORD_REVOKED, user_provided_password.describe_revoked(user), REREAD_SECONDS)
         passwords = {name: state.scram for name, state in observed.principals.items()}
         passwords |= {**observed.logins, user_name(user): observed.scram}
-        return own_password.keep_login(
+        return user_provided_password.keep_login(
             user, found, replacement, [name for name in passwords if passwords[name]], self._now
         )
 
@@ -128,7 +128,9 @@ class RotatingCredentials(CredentialsStrategy):
         if own is None:
             return login
         if replacement.cause is Cause.FIRST:
-            is_free = own_password.may_have_own_name(user, found, self.observed, was_revoked=bool(own.revocations))
+            is_free = user_provided_password.may_have_own_name(
+                user, found, self.observed, was_revoked=bool(own.revocations)
+            )
             return name if is_free else login
         if replacement.cause is Cause.REVOCATION and login not in own.revocations:
             await self._begin_login(replacement, login, ())  # so the next reconciliation revokes first
@@ -293,7 +295,7 @@ class UserLogins(RotatingCredentials):
         name, policy = user_name(user), rotation.key_policy(user, self.cluster)
         reports = await self.work.scan.brokers.read_reports(name) if present.former else {}
         verdicts = [
-            former_logins.assess_former_login(
+            old_login_removal.assess_former_login(
                 name, find_former_login(user, name), reports, policy, now, login_expiry(user, name)
             )
             for name in present.former
@@ -311,7 +313,10 @@ class UserLogins(RotatingCredentials):
         renewal, expiry = present.times or (None, None)
         due = [rotation.rotation_time(user, self.cluster, issued.since, now), renewal]
         rotate_at = min(filter(None, due), default=None)
-        self.work.notes += [own_password.warn_of_name(user, issued.login), *(verdict.note for verdict in verdicts)]
+        self.work.notes += [
+            user_provided_password.warn_of_name(user, issued.login),
+            *(verdict.note for verdict in verdicts),
+        ]
         self.work.check_times += [rotate_at, *(verdict.check_at for verdict in verdicts)]
         self._report_logins([verdict.login for verdict in verdicts], rotate_at, refused, certificate_not_after=expiry)
         self.work.notes += [rotation.describe_idle_requests(user, self.cluster), *find_acl_problems(user, self.cluster)]

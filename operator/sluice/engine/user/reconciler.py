@@ -25,20 +25,18 @@ from sluice.engine.runtime.steps import AnyStep, Scan, for_each, run_steps
 from sluice.engine.runtime.tenants import body_of
 from sluice.engine.user.access_removal import AccessRemoval
 from sluice.engine.user.acl_lockout import OpenAccess
+from sluice.engine.user.acls_and_quotas import all_acls, observe_users, require_for_spec
 from sluice.engine.user.adoption import find_origin
 from sluice.engine.user.backpressure import UserThrottle
+from sluice.engine.user.broker_propagation_check import AclPropagation, LoginBrokers, explain_late_rights
 from sluice.engine.user.client_restarts import record_clients, restart_clients
 from sluice.engine.user.deletion import finalize_users
 from sluice.engine.user.expiry import measure_expiry, warn_of_ending_logins
 from sluice.engine.user.external_rotation import UserPrincipals
 from sluice.engine.user.fixed_credentials import FixedCredentials
 from sluice.engine.user.logins import UserLogins
-from sluice.engine.user.own_password import REREAD_SECONDS, read_own_password
-from sluice.engine.user.password_trials import PasswordTrials
-from sluice.engine.user.propagation import AclPropagation, LoginBrokers, explain_late_rights
+from sluice.engine.user.password_login_check import PasswordTrials
 from sluice.engine.user.revocation import REVOKED
-from sluice.engine.user.rights import all_acls, observe_users, require_for_spec
-from sluice.engine.user.scan import UserScan, UserWork
 from sluice.engine.user.secret import (
     NO_LISTENER_SECONDS,
     UserSecret,
@@ -46,13 +44,15 @@ from sluice.engine.user.secret import (
     delete_user_secret,
     read_user_secret,
 )
+from sluice.engine.user.step_values import UserScan, UserWork
 from sluice.engine.user.tokens import end_former_tokens, give_token_subject
+from sluice.engine.user.user_provided_password import REREAD_SECONDS, read_own_password
 from sluice.kafka.principal_names import own_names
 from sluice.plan.cluster.listeners import listener_problem
 from sluice.plan.tenant.prefixes import Tenancy, explain_refused_external
 from sluice.plan.tenant.used_names import NameKind
+from sluice.plan.user.acl_and_quota_changes import desired_acls, has_external_credentials, principal, user_name
 from sluice.plan.user.acl_lockout import ExistingAcls
-from sluice.plan.user.changes import desired_acls, has_external_credentials, principal, user_name
 from sluice.plan.user.external_rotation import explain_unmanaged_principals, rotates_by_principals
 from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name

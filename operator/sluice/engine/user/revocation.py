@@ -17,16 +17,16 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context, Outcome
-from sluice.engine.user import rights
+from sluice.engine.user import acls_and_quotas
+from sluice.engine.user.broker_propagation_check import LoginBrokers
 from sluice.engine.user.login_audit import audit_revocation
-from sluice.engine.user.own_password import record_revoked_passwords
-from sluice.engine.user.propagation import LoginBrokers
 from sluice.engine.user.tokens import revoke_tokens
+from sluice.engine.user.user_provided_password import record_revoked_passwords
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.text import name_items
-from sluice.plan.user import external_rotation, login_names, own_password, rotation
-from sluice.plan.user.changes import ObservedUser, acl_changes, user_name
+from sluice.plan.user import external_rotation, login_names, rotation, user_provided_password
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, acl_changes, user_name
 from sluice.plan.user.login_names import logins_in, logins_principal, revocations_in, revocations_principal
 
 REVOKED: Final = "this User's previous credentials have been revoked"
@@ -62,17 +62,17 @@ class UserRevocation:
         if observed.subjects and user.status.tokens_revoke != asked:
             await revoke_tokens(context, admin, user, observed.subjects, asked)
         if not external:
-            await rights.record_revocation(admin, name, observed, login, context.clock())
+            await acls_and_quotas.record_revocation(admin, name, observed, login, context.clock())
         if successor != user.status.next_login:
             # Before the status is written: afterwards this request looks like the earlier one with that successor.
-            if any(record.successor == login for record in own_password.list_revoked(user)):
+            if any(record.successor == login for record in user_provided_password.list_revoked(user)):
                 await record_revoked_passwords(context, admin, user, observed, login, again=True)
             await conditions.write_fields(
                 context, user, {"nextLogin": successor.model_dump(mode="json", by_alias=True)}
             )
         ended = await _end_principals(admin, user, observed, login) if external else []
         if not external and (observed.scram or observed.logins.keys() - {login}):
-            await rights.end_logins(admin, name, {**observed.logins, name: observed.scram}, but=login)
+            await acls_and_quotas.end_logins(admin, name, {**observed.logins, name: observed.scram}, but=login)
         await record_revoked_passwords(context, admin, user, observed, login)
         return cls(context, cluster, admin, user, successor, ended)
 
@@ -126,22 +126,24 @@ async def _end_principals(admin: KafkaAdmin, user: User, observed: ObservedUser,
     }
     if not ending:
         return []
-    denials_stay = external_rotation.allows_everybody(await rights.all_acls(admin) or ())
+    denials_stay = external_rotation.allows_everybody(await acls_and_quotas.all_acls(admin) or ())
     source = user.status.login.name if user.status.login else user_name(user)
     heir = everybody.get(successor, external_rotation.ABSENT)
     try:
-        await rights.set_placeholder(admin, successor, heir)
+        await acls_and_quotas.set_placeholder(admin, successor, heir)
         if source in ending and not heir.has_password:
-            await rights.apply_acl_changes(
+            await acls_and_quotas.apply_acl_changes(
                 admin, acl_changes(external_rotation.acls_for(ending[source].acls or (), successor), set())
             )
             if ending[source].quotas:
                 await admin.alter_user_quotas(successor, ending[source].quotas)
-            await admin.alter_client_quotas(successor, await rights.describe_client_quotas(admin, source, observed))
+            await admin.alter_client_quotas(
+                successor, await acls_and_quotas.describe_client_quotas(admin, source, observed)
+            )
     except KafkaRefusedError:
         for name, has in ending.items():
-            await rights.end_principal(admin, name, has, denials_stay=denials_stay)
+            await acls_and_quotas.end_principal(admin, name, has, denials_stay=denials_stay)
         raise
     for name, has in ending.items():
-        await rights.end_principal(admin, name, has, denials_stay=denials_stay)
+        await acls_and_quotas.end_principal(admin, name, has, denials_stay=denials_stay)
     return list(ending)

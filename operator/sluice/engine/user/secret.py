@@ -39,9 +39,9 @@ from sluice.manifests.metadata import decode_secret
 from sluice.manifests.tokens import token_file
 from sluice.plan.certificates import CertificateFacts, renewal_time, why_renew
 from sluice.plan.cluster.listeners import listener_at, listener_for
+from sluice.plan.user.acl_and_quota_changes import user_name
 from sluice.plan.user.adoption import SecretOrigin
-from sluice.plan.user.changes import user_name
-from sluice.plan.user.own_password import MOST_EARLIER, compute_fingerprint, list_salts
+from sluice.plan.user.user_provided_password import MOST_EARLIER, compute_fingerprint, list_salts
 
 logger = logging.getLogger(__name__)
 

@@ -17,14 +17,14 @@ from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.acls_and_quotas import release_subjects
 from sluice.engine.user.logins import read_issued_login
-from sluice.engine.user.rights import release_subjects
-from sluice.engine.user.scan import UserWork
+from sluice.engine.user.step_values import UserWork
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.cluster.listeners import listener_for
 from sluice.plan.problem import Problem
 from sluice.plan.user import tokens
-from sluice.plan.user.changes import user_name
+from sluice.plan.user.acl_and_quota_changes import user_name
 from sluice.plan.user.tokens import PreparedSubject, SubjectClaim, cutoff_acl, state_in, subject_owner_acl
 
 _AGAIN_SECONDS: Final = 30.0

@@ -14,7 +14,7 @@ from sluice.engine.runtime.errors import ClusterNotFoundError, NotLeaderError, W
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
-from sluice.engine.window.journal import WindowJournal
+from sluice.engine.window.ledger_and_audit_entries import WindowJournal
 from sluice.engine.window.namespace_copies import copy_key, ensure_copy, mirror_original
 from sluice.engine.window.observation import observe_window_topics
 from sluice.engine.window.restored_clusters import replace_after_restore, shows_restore
@@ -28,11 +28,11 @@ from sluice.engine.window.steps import (
     wake_topics,
 )
 from sluice.plan.read_only import describe_pending_changes, is_read_only
-from sluice.plan.settings.without_cluster import describe_waiting_window
+from sluice.plan.settings.deleted_cluster_messages import describe_waiting_window
 from sluice.plan.window import messages
 from sluice.plan.window.deleted_topic import KIND
-from sluice.plan.window.floors import floor_end
 from sluice.plan.window.lookup import is_catching_up, is_open, is_original
+from sluice.plan.window.minimum_retention import floor_end
 
 
 class DeletedTopicReconciler:

@@ -9,7 +9,7 @@ from sluice.api.objects import DeletedTopic, Key, cluster_key
 from sluice.engine.runtime.bulk import call_each, get_readable
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.reconciler import Context, Outcome, Results
-from sluice.engine.window.journal import WindowJournal
+from sluice.engine.window.ledger_and_audit_entries import WindowJournal
 from sluice.engine.window.steps import close_window
 from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.window.deleted_topic import KIND, successor_of

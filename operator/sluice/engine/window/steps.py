@@ -22,7 +22,7 @@ from sluice.engine.runtime.finalizers import add_finalizer, read_fresh, remove_f
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.config_changes import apply_config_changes
-from sluice.engine.window.journal import WindowJournal
+from sluice.engine.window.ledger_and_audit_entries import WindowJournal
 from sluice.engine.window.namespace_copies import copy_key, delete_deleted_topic
 from sluice.engine.window.observation import WindowTopics
 from sluice.journal.audit_entries import AuditFact
@@ -32,10 +32,10 @@ from sluice.kafka.feature_support import find_support_error
 from sluice.plan.hold.held_topics import undeletable_topics
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace
-from sluice.plan.settings.overrides import Overrides
+from sluice.plan.settings.temporary_topic_overrides import Overrides
 from sluice.plan.times import format_time
 from sluice.plan.topic.requesters import NOT_RECORDED
-from sluice.plan.topic.retention_checks import topics_named_by_holds
+from sluice.plan.topic.retention_check_findings import topics_named_by_holds
 from sluice.plan.window import messages, status_recovery, write_block_and_settings
 from sluice.plan.window.countdown import update_countdown
 from sluice.plan.window.lookup import find_open_window, is_open, may_restore, own_retention

@@ -22,8 +22,7 @@ from sluice.engine.runtime.finalizers import is_gone_or_deleting
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.acl_lockout import OpenAccess
 from sluice.engine.workers.jobs import delete_grant, delete_worker_job
-from sluice.engine.workers.passwords import ensure_worker_login, login_of, revoke_all_logins, set_worker_quota
-from sluice.engine.workers.routes import (
+from sluice.engine.workers.listener_choice import (
     EXTERNAL_SCRAM,
     OWN_SCRAM,
     AccessRoute,
@@ -31,6 +30,7 @@ from sluice.engine.workers.routes import (
     Connect,
     describe_shared_login,
 )
+from sluice.engine.workers.passwords import ensure_worker_login, login_of, revoke_all_logins, set_worker_quota
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerSet, run_on_clusters
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaRefusedError, name_cluster_in_errors
@@ -42,8 +42,8 @@ from sluice.manifests.metadata import decode_secret
 from sluice.manifests.workers import credentials_secret
 from sluice.observability.tracing import TRACE_FILES
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.user.acl_lockout import SETTING
-from sluice.plan.user.changes import principal
 from sluice.plan.workers.logins import WatchedGroup, generation_of
 
 logger = logging.getLogger(__name__)

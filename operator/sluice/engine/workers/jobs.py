@@ -20,7 +20,7 @@ from sluice.engine.workers.pods import WorkerPods, list_worker_pods
 from sluice.engine.workers.worker_set import WorkerPlan, WorkerSet
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
-from sluice.manifests.grants import mount_archive_access, mount_grant
+from sluice.manifests.archive_reader_secrets import mount_archive_access, mount_grant
 from sluice.manifests.workers import (
     PACE_FILE,
     PLAN_FILE,

@@ -16,7 +16,7 @@ from sluice.engine.workers.passwords import revoke_logins
 from sluice.engine.workers.worker_set import WorkerKind
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.user.changes import principal
+from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.workers.logins import find_run_name, run_prefix
 
 logger = logging.getLogger(__name__)

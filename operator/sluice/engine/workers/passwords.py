@@ -18,7 +18,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.workers import CREDENTIALS_SINCE
-from sluice.plan.user.changes import principal
+from sluice.plan.user.acl_and_quota_changes import principal
 from sluice.plan.workers.logins import (
     WorkerLogin,
     generation_of,

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from sluice.kafka.admin.acls_scram_quotas import SecurityAdmin
 from sluice.kafka.admin.cluster import ClusterAdmin
 from sluice.kafka.admin.configs import ConfigAdmin
 from sluice.kafka.admin.groups import GroupAdmin
 from sluice.kafka.admin.samples import SamplingAdmin
-from sluice.kafka.admin.security import SecurityAdmin
 from sluice.kafka.admin.transactions import TransactionAdmin
 
 

@@ -14,9 +14,9 @@ from kafka.protocol.admin import (
 )
 from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
 
-from sluice.kafka.admin.large_answers import LOG_DIRS_VERSIONS, decode_log_dirs
+from sluice.kafka.admin.acls_scram_quotas import OPERATIONS
+from sluice.kafka.admin.metadata_and_logdirs_decoding import LOG_DIRS_VERSIONS, decode_log_dirs
 from sluice.kafka.admin.requests import RequestChannel
-from sluice.kafka.admin.security import OPERATIONS
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, check_error_code, code_name
 from sluice.kafka.protocol_messages import (
     AddRaftVoterRequest,

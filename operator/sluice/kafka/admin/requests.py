@@ -17,7 +17,7 @@ from kafka.protocol.api_message import ApiMessage
 from kafka.protocol.metadata import ApiVersionsRequest, CoordinatorType, FindCoordinatorRequest
 
 from sluice.kafka.admin.connection_manager import ConnectionManager
-from sluice.kafka.admin.routed import RoutedManager
+from sluice.kafka.admin.routed_connections import RoutedManager
 from sluice.kafka.connection_attempt import ConnectionAttempt
 from sluice.kafka.connection_diagnosis import diagnose_connection
 from sluice.kafka.errors import (

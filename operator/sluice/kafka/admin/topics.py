@@ -18,7 +18,7 @@ from kafka.protocol.admin import (
 )
 from kafka.protocol.metadata import MetadataRequest, MetadataResponse
 
-from sluice.kafka.admin.large_answers import METADATA_VERSIONS, decode_topics
+from sluice.kafka.admin.metadata_and_logdirs_decoding import METADATA_VERSIONS, decode_topics
 from sluice.kafka.admin.requests import RequestChannel, batch_by_weight, chunks
 from sluice.kafka.errors import KafkaError, ResultsByKey, check_error_code, code_name, error_from_code
 from sluice.plan.kafka_types import (
@@ -42,7 +42,7 @@ Results = dict[str, KafkaError | None]
 _PARTITIONS_A_STEP: Final = 2_000
 """After describing so many, other tasks get their turn."""
 _MANY_TOPICS: Final = 50
-"""From so many topics on, an answer is worth decoding with `sluice.kafka.admin.large_answers`."""
+"""From so many topics on, an answer is worth decoding with `sluice.kafka.admin.metadata_and_logdirs_decoding`."""
 
 
 class TopicAdmin(RequestChannel):

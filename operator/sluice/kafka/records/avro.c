@@ -2,7 +2,7 @@
  * specified at https://avro.apache.org/docs/1.12.0/specification/#binary-encoding.
  *
  * This file knows nothing about schemas. It is an interpreter for a plan, which schema/avro_resolution.py derives from
- * two schemas and schema/avro_plan.py lays out as an array of 64-bit words. Each step of a plan reads a part of the
+ * two schemas and schema/avro_native_conversion_steps.py lays out as an array of 64-bit words. Each step of a plan reads a part of the
  * value, checks it, and may write it. For example, this plan converts a record {id: int, note: string} to a schema in
  * which id is a double, note is removed, and a new field has a default:
  *

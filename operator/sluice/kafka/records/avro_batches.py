@@ -11,8 +11,8 @@ import numpy as np
 from sluice.kafka.records.codec import ByteRanges, Ints
 from sluice.kafka.records.columns import TooMuchError
 from sluice.schema.avro import AvroSchema
-from sluice.schema.avro_plan import AvroPlan, load_library
-from sluice.schema.compiled import MisfitError
+from sluice.schema.avro_native_conversion_steps import AvroPlan, load_library
+from sluice.schema.format_interface import MisfitError
 
 _MOST_GROWTH: Final = 64 * 2**20
 """Bytes by which converted payloads may exceed twice their former size, together."""

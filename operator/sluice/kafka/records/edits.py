@@ -10,8 +10,8 @@ import numpy as np
 
 from sluice.kafka.records.codec import ByteRanges, Ints
 from sluice.kafka.records.columns import RecordColumns
-from sluice.kafka.records.frames import FrameGroup
 from sluice.kafka.records.headers import prefix_length
+from sluice.kafka.records.schema_id_framing import FrameGroup
 
 _SHIFTS: Final = np.arange(0, 35, 7)
 

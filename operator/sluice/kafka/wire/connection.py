@@ -28,7 +28,7 @@ from sluice.kafka.read_only import require_permitted
 from sluice.kafka.record_errors import ReplayError
 from sluice.kafka.settings import BrokerRoute, ConnectionSettings
 from sluice.kafka.wire.incoming import ConnectionLostError, Layout, ResponseReader
-from sluice.kafka.wire.outgoing import Part, SendQueue
+from sluice.kafka.wire.socket_writer import Part, SendQueue
 
 CLIENT_ID: Final = "sluice-replay"
 _CLIENT_ID_BYTES: Final = CLIENT_ID.encode()

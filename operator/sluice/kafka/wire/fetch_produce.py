@@ -12,7 +12,7 @@ from sluice.kafka.records.batch import FRAME, FRAME_BYTES, HEADER_BYTES, Aborted
 from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
 from sluice.kafka.records.zero_copy import Pipe, Pipes
 from sluice.kafka.wire.incoming import Steps
-from sluice.kafka.wire.outgoing import Part
+from sluice.kafka.wire.socket_writer import Part
 
 FETCH: Final = 1
 FETCH_VERSIONS: Final = (13, 17)

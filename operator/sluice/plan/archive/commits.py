@@ -52,7 +52,7 @@ class Chunk(NamedTuple):
         max_ms: its latest timestamp; -1 without records.
         epoch: the leader epoch of its last offset.
         at: its position in the pack, in bytes. ``size`` is its length there.
-        base: whether it is a further copy of offsets that were already archived (see `following`).
+        base: whether it is a further copy of offsets that were already archived (see `writer_full_copy_decisions`).
     """
 
     place: PartitionId
@@ -101,7 +101,7 @@ class DamagedCopy(NamedTuple):
 
 
 class ArchivePosition(NamedTuple):
-    """The writer's progress in one partition. `following` explains bases.
+    """The writer's progress in one partition. `writer_full_copy_decisions` explains bases.
 
     Attributes:
         offset: the partition is archived up to this offset, exclusively.

@@ -8,10 +8,10 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from sluice.api.reasons import Reason
-from sluice.plan.archive.clocks import explain_clock_skew
+from sluice.plan.archive.clock_skew import explain_clock_skew
 from sluice.plan.archive.commits import WRITER_CLOCK, ArchiveCommit, Gap, GapCause, PartitionId, RestorePoint
-from sluice.plan.archive.held_back import list_overdue, name_partitions
-from sluice.plan.archive.selection import ArchiveSelection
+from sluice.plan.archive.open_transaction_delays import list_overdue, name_partitions
+from sluice.plan.archive.topic_selection import ArchiveSelection
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms, format_time
 

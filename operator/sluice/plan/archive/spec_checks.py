@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from cronsim import CronSim, CronSimError
 
 from sluice.api.archive import ArchiveSpec
-from sluice.plan.archive.selection import SELECTOR_OPERATORS
+from sluice.plan.archive.topic_selection import SELECTOR_OPERATORS
 
 
 def list_archive_mistakes(spec: ArchiveSpec, namespace: str) -> Iterator[str]:

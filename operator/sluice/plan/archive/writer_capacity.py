@@ -10,7 +10,7 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import Final
 
-from sluice.plan.archive.selection import ArchiveSelection
+from sluice.plan.archive.topic_selection import ArchiveSelection
 
 _SECRET_BYTES: Final = 940_000
 """The rest is for requests of repairs."""

@@ -19,7 +19,7 @@ from sluice.plan.backpressure.group_limits import (
 from sluice.plan.backpressure.user_quota import STEP, allows_slowing, has_same_cluster, own_rate
 from sluice.plan.text import format_bytes, join_some, name_items
 from sluice.plan.times import format_time
-from sluice.plan.user.changes import user_name
+from sluice.plan.user.acl_and_quota_changes import user_name
 
 _BEHIND: Final = "the group exceeds its lag objective"
 _WAITING: Final = {

@@ -16,7 +16,7 @@ from sluice.api.backpressure import Backpressure, Cause, Slowed
 from sluice.api.objects import ConsumerGroup, Key, User, cluster_key
 from sluice.plan.ownership import EVERY_NAMESPACE
 from sluice.plan.text import format_bytes, join_some
-from sluice.plan.user.changes import user_name
+from sluice.plan.user.acl_and_quota_changes import user_name
 
 STEP: Final = timedelta(seconds=22)
 """Least time between two steps: two of Kafka's quota windows."""

@@ -11,13 +11,13 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
 
-from sluice.plan.browse.record_slips import describe_wrong_unit
+from sluice.plan.browse.produce_input_mistakes import describe_wrong_unit
 from sluice.plan.browse.value_notation import NamedBranch, export_value
 from sluice.schema.avro import AvroSchema
 from sluice.schema.avro_decoding import EPOCH, make_decoder
 from sluice.schema.avro_encoding import AvroEncoder, encode_number, make_no_match
 from sluice.schema.avro_types import AvroType
-from sluice.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
+from sluice.schema.format_interface import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
 
 _BELOW_MICROS: Final = re.compile(r"\.[0-9]{6}([0-9]*[1-9])")
 

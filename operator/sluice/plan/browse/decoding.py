@@ -11,15 +11,15 @@ from enum import StrEnum
 from typing import Any, Final, cast
 
 from sluice.api.choices import SchemaFormat
+from sluice.plan.browse.dead_letter_failure_text import RecordFailure, read_failure
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.record_failure import RecordFailure, read_failure
 from sluice.plan.browse.value_notation import export_value, format_json, list_lost_types
 from sluice.plan.times import FIRST_TIME
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
 from sluice.schema.json_schema import parse_exactly
+from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema
-from sluice.schema.versions import VersionFinder
 
 _BINARY: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f]")
 """Characters that text doesn't have, but numbers in binary do."""

@@ -10,11 +10,11 @@ from typing import Any, cast
 from sluice.api.choices import SchemaFormat
 from sluice.plan.browse.enum_notation import renumber_enums
 from sluice.plan.browse.value_notation import format_json
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import Frame
 from sluice.schema.json_schema import parse_exactly
-from sluice.schema.texts import SchemaVersion
-from sluice.schema.versions import VersionFinder
+from sluice.schema.record_schema_version_lookup import VersionFinder
+from sluice.schema.schema_text_and_versions import SchemaVersion
 
 
 def encode_by_schema(text: str, finder: VersionFinder, enums: Mapping[str, str] | None = None) -> bytes:

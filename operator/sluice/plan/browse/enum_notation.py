@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from sluice.plan.browse.value_notation import list_marked_parts
-from sluice.schema.compiled import MisfitError
 from sluice.schema.enum_names import match_name
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.tagged_values import ProtobufEnum
 
 _ENTRY: Final = re.compile(r"([\w.]+)\.(\w+)=(-?\d{1,10})", re.ASCII)

@@ -11,7 +11,7 @@ from typing import Any, Final
 from google.protobuf import json_format, message_factory
 from google.protobuf.message import DecodeError
 
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.protobuf_values import UNKNOWN_FIELDS, is_map
 
 _ANY: Final = "google.protobuf.Any"

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
-from sluice.plan.browse import record_slips as slips
+from sluice.plan.browse import produce_input_mistakes as slips
 from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, decode_plainly
 from sluice.plan.browse.encoding import encode_by_schema
 from sluice.plan.browse.enum_notation import describe_other_meaning
@@ -19,10 +19,10 @@ from sluice.plan.browse.hex_notation import format_hex, looks_like_hex, parse_wo
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_keys import are_bytes
 from sluice.plan.browse.value_notation import export_value, format_json, restore_types
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
 from sluice.schema.json_schema import parse_exactly
-from sluice.schema.versions import VersionFinder
+from sluice.schema.record_schema_version_lookup import VersionFinder
 
 Headers = tuple[tuple[str, bytes | None], ...]
 _LONGEST_LINE: Final = 32 * 2**20

@@ -7,7 +7,7 @@ from typing import Final
 
 from sluice.plan.browse.decoding import DataForm, DecodedPart
 from sluice.plan.browse.hex_notation import format_hex
-from sluice.plan.browse.safe_text import escape_controls, quote_text
+from sluice.plan.browse.terminal_escaping import escape_controls, quote_text
 
 _WORD: Final = re.compile(r"(?!0x|null$)[A-Za-z0-9_./:@+-]+")
 """Text that needs no quotes."""

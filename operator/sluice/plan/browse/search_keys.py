@@ -13,7 +13,7 @@ from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_text import is_plain
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.schema.framing import KEY_HEADER
-from sluice.schema.versions import VersionFinder
+from sluice.schema.record_schema_version_lookup import VersionFinder
 
 _HEX_AS_TEXT: Final = re.compile(rb"0x[0-9a-fA-F]{2}")
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
-from sluice.plan.browse.user_rights import Body, KafkaRight, NameCoverage, UserAcls, is_allowing, list_sample_names
+from sluice.plan.browse.user_acls import Body, KafkaRight, NameCoverage, UserAcls, is_allowing, list_sample_names
 from sluice.plan.text import join_some
 
 _LOOKING: Final = frozenset({"Read", "Describe", "DescribeConfigs"})

@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from sluice.plan.browse.user_rights import KafkaRight, NameCoverage, UserAcls, list_sample_names
+from sluice.plan.browse.user_acls import KafkaRight, NameCoverage, UserAcls, list_sample_names
 
 MOST_USERS: Final = 10
 """Users that are combined for one right. Each needs its own connections to the brokers."""

@@ -11,7 +11,7 @@ from sluice.api.restarts import Restart
 from sluice.api.tokens import UserTokens
 from sluice.api.user import Acl, Quotas
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, summarise_object
-from sluice.plan.user.changes import principal, user_name
+from sluice.plan.user.acl_and_quota_changes import principal, user_name
 
 
 @dataclass(frozen=True)

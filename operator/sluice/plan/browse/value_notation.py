@@ -12,7 +12,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from sluice.plan.times import format_rfc3339
-from sluice.schema.compiled import ExactValue, MisfitError
+from sluice.schema.format_interface import ExactValue, MisfitError
 from sluice.schema.json_schema import parse_exactly
 from sluice.schema.tagged_values import ProtobufEnum, untag
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from sluice.plan.cluster.kafka_pod import is_serving, kafka_status
+from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status
 from sluice.plan.cluster.restart_gate import (
     KafkaState,
     NodeHealth,

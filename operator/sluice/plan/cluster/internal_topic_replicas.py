@@ -12,7 +12,7 @@ from typing import Final
 
 from sluice.plan.cluster.broker_config import COPIES, WHOLE, static_defaults
 from sluice.plan.kafka_types import Broker, ConfigValue, TopicDescription, TopicPartition
-from sluice.plan.replicas.moves import Placements
+from sluice.plan.replicas.move_selection import Placements
 from sluice.plan.replicas.replication_factor import place_replicas
 
 MIN_ISR: Final = "min.insync.replicas"

@@ -13,7 +13,7 @@ from sluice.plan.cluster.failover.termination_message import (
     last_termination,
     termination_message,
 )
-from sluice.plan.cluster.kafka_pod import is_serving, kafka_status, pod_condition
+from sluice.plan.cluster.kafka_container_status import is_serving, kafka_status, pod_condition
 from sluice.plan.cluster.log_recovery import RecoveryProgress
 from sluice.plan.cluster.restart_gate import NodeHealth
 

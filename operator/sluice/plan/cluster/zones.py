@@ -11,8 +11,8 @@ from sluice.api.cluster import NodePool
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
 from sluice.manifests.node import Node
-from sluice.plan.cluster.machines import Machine, matches_term
-from sluice.plan.cluster.nodes import NodesToRun
+from sluice.plan.cluster.desired_kafka_nodes import NodesToRun
+from sluice.plan.cluster.kubernetes_nodes import Machine, matches_term
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_some, name_items
 

@@ -15,7 +15,7 @@ from sluice.api.objects import Body, Key, is_paused, key_of
 from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
-from sluice.plan.cluster.kafka_pod import lacks_sidecars
+from sluice.plan.cluster.kafka_container_status import lacks_sidecars
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time, sort_findings
 from sluice.plan.doctor.object_advice import SOON, diagnose_object

@@ -9,7 +9,7 @@ from typing import Final
 
 from sluice.api.objects import Body, Key
 from sluice.manifests import labels
-from sluice.plan.cluster.failover.lost_machines import describe_lost_machines, volume_machine_labels
+from sluice.plan.cluster.failover.lost_kubernetes_nodes import describe_lost_machines, volume_machine_labels
 from sluice.plan.cluster.failover.termination_message import DiskTrouble, termination_message
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
 from sluice.plan.pod_start_problems import has_ended

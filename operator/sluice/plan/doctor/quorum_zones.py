@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from sluice.api.base import ConditionType
 from sluice.api.objects import Body, key_of
 from sluice.manifests import labels
-from sluice.plan.cluster.machines import parse_machine
-from sluice.plan.cluster.spread import ZONE_LABEL, NodePlace, assess_quorum
+from sluice.plan.cluster.kubernetes_nodes import parse_machine
+from sluice.plan.cluster.zone_spread import ZONE_LABEL, NodePlace, assess_quorum
 from sluice.plan.doctor.finding import DoctorFinding
 from sluice.plan.doctor.object_advice import ADVICE, format_command
 

@@ -24,7 +24,7 @@ from sluice.plan.ownership import has_in_kafka, name_in_kafka
 from sluice.plan.tenant.prefixes import fold_topic_name
 from sluice.plan.text import format_count, join_some
 from sluice.plan.topic.changes import is_reserved
-from sluice.plan.user.changes import CLUSTER_RESOURCE_NAME, QUOTA_KEYS
+from sluice.plan.user.acl_and_quota_changes import CLUSTER_RESOURCE_NAME, QUOTA_KEYS
 from sluice.plan.user.ineffective_acls import find_host_problem, name_problem, unchecked_operations
 from sluice.plan.user.login_names import is_login_of, login_stem
 from sluice.plan.user.refusal import OWN_PRINCIPALS

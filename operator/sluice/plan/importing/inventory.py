@@ -13,7 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.plan.erasure.compaction_settings import LOWERED, has_erasure_settings
 from sluice.plan.kafka_types import AclBinding, ConfigValue
 from sluice.plan.ownership import find_owners
-from sluice.plan.settings.overrides import Overrides, own_settings
+from sluice.plan.settings.temporary_topic_overrides import Overrides, own_settings
 from sluice.plan.topic.config_changes import has_config_value
 from sluice.plan.topic.retention_report import RetentionFacts
 from sluice.plan.window.lookup import find_open_window, restore_command

@@ -9,7 +9,7 @@ from sluice.api.replay import REPLAY_JOB, Mode, ReplayJobSpec
 from sluice.api.replay_rewind import Rewind
 from sluice.manifests.names import content_hash
 from sluice.plan.replay.planning import range, redrive, selection
-from sluice.plan.replay.rewind import new_positions
+from sluice.plan.replay.rewind import new_group_offsets
 from sluice.plan.workers.logins import find_run_name, make_run_name, run_prefix
 
 NOUN: Final = REPLAY_JOB.noun
@@ -33,7 +33,7 @@ def _identity(namespace: str, spec: ReplayJobSpec) -> str:
     """
     cluster = [spec.cluster_ref.namespace or namespace, spec.cluster_ref.name]
     if spec.mode is Mode.REWIND:
-        return content_hash({"cluster": cluster, "rewind": new_positions.rewind_identity(spec.rewind)})
+        return content_hash({"cluster": cluster, "rewind": new_group_offsets.rewind_identity(spec.rewind)})
     topics = [{"source": _source(part), **redrive.routing_identity(part, namespace)} for part in spec.parts]
     moved = topics[0] if len(topics) == 1 else {"topics": topics}
     return content_hash({"cluster": cluster, **moved, **record_settings(spec)})
@@ -41,7 +41,7 @@ def _identity(namespace: str, spec: ReplayJobSpec) -> str:
 
 def hash_rewind(rewind: Rewind) -> str:
     """A hash of what a Rewind does, without its cluster's name. It tells the same Rewind under another ledger key."""
-    return content_hash(new_positions.rewind_identity(rewind))
+    return content_hash(new_group_offsets.rewind_identity(rewind))
 
 
 def record_settings(spec: ReplayJobSpec) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from sluice.plan.replay.expression_report import total_problems
 from sluice.plan.replay.position.expression_problems import count_unevaluated
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, NOTHING, NUMBERS, Counts, PartitionOwner
 from sluice.plan.replay.position.pause import WorkerPause
-from sluice.plan.replay.position.restore_note import NO_NOTE, DamagedRange, RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, DamagedRange, RestoreNote
 from sluice.plan.workers.pods import JobState, WorkerExit
 
 FROM_THERE: Final = (

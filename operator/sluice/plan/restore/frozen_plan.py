@@ -13,11 +13,11 @@ from sluice.api.restore import RestoreFrom
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
-from sluice.plan.archive.following import is_restorable
-from sluice.plan.archive.held_back import warn_of_held_back
+from sluice.plan.archive.open_transaction_delays import warn_of_held_back
+from sluice.plan.archive.writer_full_copy_decisions import is_restorable
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
-from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
+from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.plan.restore.sizes import ArchivedBytes, expect_sizes
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.times import format_ms, format_time, to_utc

@@ -10,7 +10,7 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import ProducerState, TopicPartition
-from sluice.plan.replay.position.bookmarks import choose_bookmarks, translate_bookmark
+from sluice.plan.replay.position.source_target_offset_mapping import choose_bookmarks, translate_bookmark
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.restored_topics import RestoredTopics

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.plan.restore.compaction_limits import CompactionLimits
 from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.restore.progress import Positions

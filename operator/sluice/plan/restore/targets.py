@@ -6,8 +6,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
+from sluice.plan.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
-from sluice.plan.own_topic_settings import IN_SYNC
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.text import format_count, join_some, name_items
 from sluice.plan.topic.record_lifetime import REMOTE_STORAGE

@@ -19,10 +19,10 @@ from sluice.api.topic import TopicStatus
 from sluice.manifests.names import content_hash
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_some
-from sluice.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.schema.format_interface import ChangeVerdict, SchemaDifference
 from sluice.schema.schema import compile_schema, find_schema_error
-from sluice.schema.source_texts import defines_only_options, hash_without_documentation, remove_json_comments
-from sluice.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
+from sluice.schema.schema_comments import defines_only_options, hash_without_documentation, remove_json_comments
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, list_declared_versions, make_text
 
 if TYPE_CHECKING:
     from sluice.schema.protobuf import ProtobufSchema
@@ -150,7 +150,7 @@ def _may_misread(spec: TopicSchema, former: SchemaVersion) -> bool:
     """Whether Avro records of the previous definition have no schema id, and bytes that the new one misreads."""
     if former.id is not None or spec.format is not SchemaFormat.AVRO or spec.versioned:
         return False
-    from sluice.schema.avro_layout import has_same_layout
+    from sluice.schema.avro_binary_compatibility import has_same_layout
 
     new, needs_forward = make_text(spec), spec.compatibility in (Compatibility.FORWARD, Compatibility.FULL)
     return not has_same_layout(new, former.text) or (needs_forward and not has_same_layout(former.text, new))

@@ -15,8 +15,8 @@ from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.schema.compatibility import hash_text, name_version
 from sluice.plan.tenant.prefixes import Tenancy, TenantLimits
 from sluice.plan.tenant.used_names import NameKind, UsedName
-from sluice.schema.source_texts import list_protobuf_imports, remove_json_comments
-from sluice.schema.texts import SchemaText, SchemaVersion, make_text
+from sluice.schema.schema_comments import list_protobuf_imports, remove_json_comments
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, make_text
 
 
 def list_direct_imports(text: SchemaText) -> list[str]:

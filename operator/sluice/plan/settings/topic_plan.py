@@ -11,13 +11,13 @@ from sluice.api.topic import RETENTION_MS, TopicSpec
 from sluice.plan.kafka_types import Broker, ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.read_only import is_read_only, withhold_topic_changes
-from sluice.plan.settings.overrides import Override, own_settings
+from sluice.plan.settings.temporary_topic_overrides import Override, own_settings
+from sluice.plan.topic.applied_retention_tracking import RetentionChange
 from sluice.plan.topic.changes import ObservedTopic, TopicChanges, kafka_name, plan_topic
 from sluice.plan.topic.config_changes import config_changes
-from sluice.plan.topic.retention_change import RetentionChange
 from sluice.plan.topic.retention_classes import class_of, explain_ended_compaction, with_repairs
-from sluice.plan.window.floors import explain_floors, limit_to_floors
 from sluice.plan.window.lookup import promised_ms
+from sluice.plan.window.minimum_retention import explain_floors, limit_to_floors
 
 
 def plan_with_constraints(

@@ -19,7 +19,7 @@ from sluice.plan.text import format_count, name_items
 from sluice.plan.topic.adoption import TopicSize, describe_needed_consent
 from sluice.plan.topic.config_changes import config_changes, describe_ignored_keys, wanted_config
 from sluice.plan.topic.record_lifetime import MIN_LAG
-from sluice.plan.topic.shorter_retention import (
+from sluice.plan.topic.shorter_retention_confirmation import (
     RetentionCut,
     RetentionCuts,
     deferred_keys,
@@ -48,8 +48,8 @@ class ObservedTopic:
         ignored: configuration keys whose changes Kafka accepts and doesn't make.
         protection: why nothing of it may be removed (`sluice.plan.topic.adoption`); None if it may be.
         classed: whether it has a retention class, or had one until now.
-        trimming: changes by which Sluice itself deletes more records (`sluice.plan.topic.retention_change`).
-        locked: prefixes of the keys whose changes have to wait (`sluice.plan.settings.overrides`).
+        trimming: changes by which Sluice itself deletes more records (`sluice.plan.topic.applied_retention_tracking`).
+        locked: prefixes of the keys whose changes have to wait (`sluice.plan.settings.temporary_topic_overrides`).
         readers: the ConsumerGroups that list it, if it is to get more partitions.
     """
 

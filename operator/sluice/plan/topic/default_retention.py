@@ -19,7 +19,12 @@ from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_some
-from sluice.plan.topic.shorter_retention import RetentionCut, describe_retention_choice, find_cuts, unconsented_cuts
+from sluice.plan.topic.shorter_retention_confirmation import (
+    RetentionCut,
+    describe_retention_choice,
+    find_cuts,
+    unconsented_cuts,
+)
 
 DEFAULTS: Final[Mapping[str, str]] = {key: f"log.{key}" for key in (CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS)}
 """Brokers' keys for what topics keep by default, by the topics' own."""

@@ -23,11 +23,11 @@ from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
 from sluice.plan.text import format_count, join_some
 from sluice.plan.times import format_time
+from sluice.plan.topic.applied_retention_tracking import applied_retention
 from sluice.plan.topic.changes import TopicChanges
 from sluice.plan.topic.config_changes import is_same_value
 from sluice.plan.topic.record_lifetime import REMOTE_STORAGE
-from sluice.plan.topic.retention_change import applied_retention
-from sluice.plan.topic.retention_checks import RetentionVerdict, offsets_by_partition, update_finding
+from sluice.plan.topic.retention_check_findings import RetentionVerdict, offsets_by_partition, update_finding
 from sluice.plan.topic.shorter_retention_effect import Positions
 
 _CLOCKS_MS: Final = 60_000

@@ -15,6 +15,7 @@ from sluice.api.retention import AppliedRetention, LateRecords, Retention, Reten
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, TopicSpec
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import join_some, name_items
+from sluice.plan.topic.applied_retention_tracking import describe_spent_consent, is_consent_spent
 from sluice.plan.topic.changes import ObservedTopic, TopicChanges
 from sluice.plan.topic.config_changes import has_config_value, is_same_value
 from sluice.plan.topic.record_lifetime import (
@@ -28,8 +29,7 @@ from sluice.plan.topic.record_lifetime import (
     DeletionDelays,
     policies_in,
 )
-from sluice.plan.topic.retention_change import describe_spent_consent, is_consent_spent
-from sluice.plan.topic.shorter_retention import find_cuts, find_lowered_lag, is_compacted
+from sluice.plan.topic.shorter_retention_confirmation import find_cuts, find_lowered_lag, is_compacted
 from sluice.plan.topic.shorter_retention_effect import describe_total_loss, is_keep_lowered, is_shortening_waiting
 
 Body = Mapping[str, Any]

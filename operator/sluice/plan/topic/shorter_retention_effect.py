@@ -20,7 +20,7 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.text import format_bytes, format_count, name_items
-from sluice.plan.topic.shorter_retention import RetentionCuts
+from sluice.plan.topic.shorter_retention_confirmation import RetentionCuts
 
 Positions = Mapping[TopicPartition, int]
 """The next offset that a reader needs, in each partition in which it needs any."""

@@ -18,12 +18,12 @@ from sluice.api.reasons import Reason
 from sluice.api.retention import UntilConsumedBy
 from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.group.lag import BatchTime, PartitionEnds
-from sluice.plan.group.notices import stored_notices
+from sluice.plan.group.offset_notices import stored_notices
 from sluice.plan.kafka_types import LogDir, TopicPartition
 from sluice.plan.offset_at_time import DeletionLimit, is_dated
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import FIRST_TIME, format_time
-from sluice.plan.topic.retention_checks import RetentionVerdict, offsets_by_partition, update_finding
+from sluice.plan.topic.retention_check_findings import RetentionVerdict, offsets_by_partition, update_finding
 from sluice.plan.topic.shorter_retention_effect import Positions, Readers, find_affected_readers
 
 _DISK_WARNING: Final = 5

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from sluice.api.objects import Cluster, User
 from sluice.api.user import AuthenticationType, UserOrigin
 from sluice.plan.ownership import is_status_of_kafka
-from sluice.plan.user.changes import ObservedUser, principal, user_name
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, user_name
 from sluice.plan.user.login_names import is_login_of
 
 

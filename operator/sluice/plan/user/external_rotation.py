@@ -17,8 +17,8 @@ from sluice.api.user import AuthenticationType, PatternType, Permission, Resourc
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.text import join_some
 from sluice.plan.times import describe_duration, format_time
-from sluice.plan.user.changes import ObservedUser, principal, user_name
-from sluice.plan.user.former_logins import LoginVerdict, find_former_login, unused_time
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, user_name
+from sluice.plan.user.old_login_removal import LoginVerdict, find_former_login, unused_time
 from sluice.plan.user.rotation import FoundCredentials, LoginReplacement, to_timedelta
 from sluice.plan.user.scram import is_set_by_sluice
 

@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 from sluice.api.user import USER_NAME, AuthenticationType, Operation, Permission, ResourceType, UserSpec
-from sluice.plan.user.changes import has_external_credentials
+from sluice.plan.user.acl_and_quota_changes import has_external_credentials
 
 MAX_CERTIFIED_NAME: Final = 64
 """Limit of a certificate's common name (RFC 5280, ub-common-name)."""

@@ -20,7 +20,7 @@ from sluice.api.objects import Cluster, User
 from sluice.api.user import AuthenticationType
 from sluice.plan.maintenance_windows import maintenance_permission
 from sluice.plan.text import name_items
-from sluice.plan.user.changes import ObservedUser, has_external_credentials, user_name
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, has_external_credentials, user_name
 from sluice.plan.user.login_names import LastRevocation
 
 _LONGEST_REASON: Final = 500

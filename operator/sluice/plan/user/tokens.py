@@ -20,7 +20,7 @@ from sluice.plan.kafka_types import AclBinding
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
 from sluice.plan.token_realms import audience_of, realm_of, token_listeners
-from sluice.plan.user.changes import principal, user_name
+from sluice.plan.user.acl_and_quota_changes import principal, user_name
 from sluice.plan.user.rotation import read_key_request
 
 

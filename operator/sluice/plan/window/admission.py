@@ -9,8 +9,8 @@ from typing import Any
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster, DeletedTopic
-from sluice.plan.window.floors import add_duration
 from sluice.plan.window.lookup import describe_taken_topic, find_open_window, is_open, is_original, may_restore
+from sluice.plan.window.minimum_retention import add_duration
 
 Body = Mapping[str, Any]
 

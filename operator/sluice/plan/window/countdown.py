@@ -7,7 +7,7 @@ from datetime import datetime
 from sluice.api.deleted_topic import DeletedTopicStatus
 from sluice.api.floor import Floor
 from sluice.api.objects import DeletedTopic
-from sluice.plan.window.floors import add_duration, floor_end
+from sluice.plan.window.minimum_retention import add_duration, floor_end
 
 
 def update_countdown(window: DeletedTopic, end_offsets: int, now: datetime, *, empty: bool) -> DeletedTopicStatus:

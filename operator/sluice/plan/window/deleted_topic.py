@@ -16,7 +16,7 @@ from sluice.api.objects import DeletedTopic, Key, Topic
 from sluice.api.topic import DeletionPolicy
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.retention_classes import class_of
-from sluice.plan.window.floors import mark_floors_left
+from sluice.plan.window.minimum_retention import mark_floors_left
 from sluice.plan.window.status_recovery import backup_annotation
 
 KIND: Final = "DeletedTopic"

@@ -16,8 +16,8 @@ from sluice.api.topic import RETENTION_MS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.restored_topics import RestoredTopics
 from sluice.plan.times import format_time
-from sluice.plan.topic.retention_change import with_spent_consent
-from sluice.plan.window.floors import mark_floors_left
+from sluice.plan.topic.applied_retention_tracking import with_spent_consent
+from sluice.plan.window.minimum_retention import mark_floors_left
 
 Body = Mapping[str, Any]
 

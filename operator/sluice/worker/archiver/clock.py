@@ -6,7 +6,7 @@ import time
 from typing import Final
 
 from sluice.archive.store import read_clock_ms
-from sluice.plan.archive.clocks import MOST_SKEW_MS, describe_writer_skew
+from sluice.plan.archive.clock_skew import MOST_SKEW_MS, describe_writer_skew
 
 _DOUBT_SECONDS: Final = 60.0
 """A clock that jumps ahead is believed after this time: it also does so when a suspended machine resumes."""

@@ -22,11 +22,11 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import as_session_errors
 from sluice.plan.archive.commits import PartitionId
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics, read_file
-from sluice.worker.archiver.committer import PackUploads, WriterChain
-from sluice.worker.archiver.point_history import PointHistory
-from sluice.worker.archiver.progress import RepairProgress
-from sluice.worker.archiver.session import WriterSession
-from sluice.worker.archiver.survey import WriterAdmin
+from sluice.worker.archiver.fetch_and_commit_loop import WriterSession
+from sluice.worker.archiver.kafka_metadata_polling import WriterAdmin
+from sluice.worker.archiver.next_commit_state import RepairProgress
+from sluice.worker.archiver.open_transaction_restore_points import PointHistory
+from sluice.worker.archiver.pack_upload_and_fencing import PackUploads, WriterChain
 from sluice.worker.credential_renewal import await_renewal
 from sluice.worker.errors import ExitCode, find_exit_code
 from sluice.worker.kafka_access import connection_settings

@@ -11,7 +11,7 @@ from typing import Final
 
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import GROUP, BrokerConnections, raise_session_error
-from sluice.kafka.wire.reading import EARLIEST, LATEST, list_offsets_request
+from sluice.kafka.wire.fetch_loop import EARLIEST, LATEST, list_offsets_request
 from sluice.kafka.wire.transaction import committed_offsets_request
 from sluice.plan.kafka_types import TopicPartition, partitions_by_topic
 from sluice.worker.pace.pauses import LagRule, PauseGate

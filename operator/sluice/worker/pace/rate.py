@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Final
 
 from sluice.plan.replay.position.pause import WorkerPause
-from sluice.worker.pace.ceiling import PORTION_SECONDS, Ceiling
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.pauses import LagRule, PauseGate
+from sluice.worker.pace.records_and_bytes_limiter import PORTION_SECONDS, Ceiling
 
 log = logging.getLogger(__name__)
 

@@ -15,7 +15,7 @@ from sluice.worker.errors import ArchiveOutageError, BadPlanError, GaveUpError
 from sluice.worker.restore.options import ACCESS_FILE, OPTIONS_FILE, RestoreOptions
 
 if TYPE_CHECKING:
-    from sluice.worker.restore.last_records import KeyScans
+    from sluice.worker.restore.last_record_per_key import KeyScans
 
 _FIRST_OPENING_SECONDS: Final = 30.0
 """A worker that has never opened the archive gives up so soon, since only its exit tells users the cause."""
@@ -46,7 +46,7 @@ class MountedArchive:
 
     def get_scans(self) -> KeyScans:
         """The scans for the last records of keys. They may take hours, so they outlast a session."""
-        from sluice.worker.restore.last_records import KeyScans  # with numpy, which whole batches do without
+        from sluice.worker.restore.last_record_per_key import KeyScans  # with numpy, which whole batches do without
 
         self._scans = self._scans or KeyScans(self.options)
         return self._scans

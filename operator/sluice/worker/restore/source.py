@@ -23,18 +23,18 @@ from sluice.kafka.record_errors import DoubtError
 from sluice.plan.archive.amendments import Amendments
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
-from sluice.plan.replay.position.restore_note import NO_NOTE, DamagedRange, RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import NO_NOTE, DamagedRange, RestoreNote
+from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
 from sluice.worker.assignment import ArchiveReading, Assignment
 from sluice.worker.chunk_batches import find_batches
 from sluice.worker.errors import ArchiveOutageError
 from sluice.worker.restore.chunk_reader import ChunkReader
-from sluice.worker.restore.joining import JOIN_BYTES, ChunkJoiner, JoinedBatches
+from sluice.worker.restore.join_chunks_across_commits import JOIN_BYTES, ChunkJoiner, JoinedBatches
 from sluice.worker.restore.mounted_archive import MountedArchive
 from sluice.worker.source import FetchedBatches, MissingOffsets, SourceAnswer, WantedBatches
 
 if TYPE_CHECKING:
-    from sluice.worker.restore.last_records import KeptRecords, KeyScans
+    from sluice.worker.restore.last_record_per_key import KeptRecords, KeyScans
 
 _QUEUED_BYTES: Final = 8 * 1024 * 1024
 """The walk waits while the partitions' queues have more."""

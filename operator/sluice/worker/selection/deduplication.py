@@ -18,13 +18,13 @@ from sluice.api.replay_marks import SOURCE_HEADER
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import last_values
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import MAGIC, PREFIX
 from sluice.schema.schema import Schema
+from sluice.worker.selection.decode_by_schema_version import apply_each, compile_versions, parse_json
+from sluice.worker.selection.deduplication_hash_table import LOWEST, KeyTable, OffsetSet, hash_values
 from sluice.worker.selection.key_and_header_match import compile_matcher
-from sluice.worker.selection.key_table import LOWEST, KeyTable, OffsetSet, hash_values
 from sluice.worker.selection.record_rules import RecordRules
-from sluice.worker.selection.value_versions import apply_each, compile_versions, parse_json
 
 _MOST_DIGITS: Final = 18
 _UNKNOWN_AGE: Final = np.iinfo(np.int64).max

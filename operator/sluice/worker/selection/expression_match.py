@@ -18,11 +18,11 @@ from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
 from sluice.plan.replay.position.expression_problems import ProblemCount
-from sluice.schema.compiled import MisfitError, NotJsonError, UnknownSchemaIdError
+from sluice.schema.format_interface import MisfitError, NotJsonError, UnknownSchemaIdError
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
+from sluice.worker.selection.decode_by_schema_version import NO_VERSION, ReadValue, compile_versions
 from sluice.worker.selection.record_rules import ExpressionRule
-from sluice.worker.selection.value_versions import NO_VERSION, ReadValue, compile_versions
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _VALUE_USE: Final = re.compile(r"\bvalue\b(?:\s*\.\??\s*(\w++)(?!\s*[(/])|(\s*[!=]=\s*null\b))?")

@@ -15,8 +15,8 @@ from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, encode_header, header_prefix, prefix_length, read_headers
 from sluice.kafka.records.records import varint
 from sluice.schema.framing import APICURIO_HEADER, VALUE_HEADER
+from sluice.worker.selection.decode_by_schema_version import compile_versions
 from sluice.worker.selection.record_rules import RecordRules
-from sluice.worker.selection.value_versions import compile_versions
 
 MARKS: Final = frozenset(name.encode() for name in (JOB_HEADER, COUNT_HEADER, SOURCE_HEADER))
 _COUNT: Final = COUNT_HEADER.encode()

@@ -19,11 +19,11 @@ from sluice.kafka.records.packing import pack_batches
 from sluice.kafka.records.records import varint
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
-from sluice.schema.compiled import Violation
+from sluice.schema.format_interface import Violation
 from sluice.worker.errors import InvalidRecordError
+from sluice.worker.selection.decode_by_schema_version import Findings, compile_versions
 from sluice.worker.selection.record_rules import DeadLetterTopic, ValueRule
 from sluice.worker.selection.selected_batches import DeadLetterBatch
-from sluice.worker.selection.value_versions import Findings, compile_versions
 
 Wrong = Sequence[tuple[int, Violation]]
 """Indexes of invalid records, and why they are."""

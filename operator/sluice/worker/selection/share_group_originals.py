@@ -14,12 +14,12 @@ import numpy as np
 
 from sluice.api.choices import DeadLetterFormat
 from sluice.kafka.records.codec import Ints, Mask
+from sluice.kafka.records.column_row_conversion import RecordRow, read_row, rows_to_columns
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.kafka.records.rows import RecordRow, read_row, rows_to_columns
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_origin
-from sluice.worker.selection.key_table import EntryBudget, KeyTable
+from sluice.worker.selection.deduplication_hash_table import EntryBudget, KeyTable
 
 (ERROR_HEADERS,) = failure_header_prefixes(DeadLetterFormat.SHARE_GROUP)
 """Prefix of the names of Kafka's headers."""

@@ -13,7 +13,7 @@ from typer.testing import CliRunner
 from sluice.api.objects import Key
 from sluice.archive.root_keys import SecretRootKey
 from sluice.cli import kubernetes
-from sluice.cli.archive import control
+from sluice.cli.archive import show_and_verify
 from sluice.cli.main import app
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.commits import ArchivePosition, PartitionId
@@ -61,8 +61,8 @@ async def world(monkeypatch, tmp_path):
         yield KubeOnTheTestsLoop()
 
     monkeypatch.setattr(kubernetes, "open_kubernetes", connect)
-    monkeypatch.setattr(control, "_POLL_SECONDS", 0)
-    monkeypatch.setattr(control, "datetime", SimpleNamespace(now=lambda _: made.now))
+    monkeypatch.setattr(show_and_verify, "_POLL_SECONDS", 0)
+    monkeypatch.setattr(show_and_verify, "datetime", SimpleNamespace(now=lambda _: made.now))
     monkeypatch.chdir(tmp_path)
     made.has_operator = True
     return made

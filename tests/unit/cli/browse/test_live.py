@@ -9,7 +9,7 @@ from rich.console import Console
 
 from sluice.browse.session import BrowseError
 from sluice.cli import printing
-from sluice.cli.browse import live
+from sluice.cli.browse import watch_flag
 from sluice.kube.errors import UnavailableError
 
 OUTAGE = UnavailableError(0, "", "the API server is away")
@@ -29,7 +29,7 @@ async def watch(*steps, output=None):
         return await step() if callable(step) else step
 
     before = asyncio.all_tasks()
-    watching = asyncio.create_task(live.keep_live(render, output=output, seconds=0))
+    watching = asyncio.create_task(watch_flag.keep_live(render, output=output, seconds=0))
     with pytest.raises(asyncio.CancelledError):
         await watching
     assert asyncio.all_tasks() == before
@@ -62,7 +62,7 @@ async def test_a_reading_that_hangs_marks_the_view_as_stale(monkeypatch, capsys)
             await asyncio.sleep(0)
         return "late"
 
-    monkeypatch.setattr(live, "PATIENCE_SECONDS", 0.01)
+    monkeypatch.setattr(watch_flag, "PATIENCE_SECONDS", 0.01)
     await watch("early", hang)
     assert "late" in capsys.readouterr().out
 
@@ -72,7 +72,7 @@ async def test_a_terminal_keeps_the_last_view_and_counts_the_lines_that_dont_fit
     console = Console(
         file=screen, force_terminal=True, width=200, height=8, markup=False, highlight=False, _environ={"TERM": "xterm"}
     )
-    monkeypatch.setattr(live, "make_console", lambda: console)
+    monkeypatch.setattr(watch_flag, "make_console", lambda: console)
     await watch("\n".join(f"[b]row {number}" for number in range(30)), OUTAGE)
     last = screen.getvalue().rpartition("[b]row 0")[2]
     assert "[b]row 4" in last

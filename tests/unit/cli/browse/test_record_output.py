@@ -11,7 +11,7 @@ import yaml
 from sluice.cli.browse.record_output import RecordPrinter
 from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.terminal_escaping import escape_controls
 
 HOSTILE = "\x1b]0;title\x1b\\\x9b2J\u202e\r\n\x85\u2028\U000e0001[red]é"
 

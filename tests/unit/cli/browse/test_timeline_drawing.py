@@ -13,7 +13,7 @@ import typer
 from rich.console import Console
 from typer.testing import CliRunner
 
-from sluice.cli.browse import live
+from sluice.cli.browse import watch_flag
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
 from sluice.cli.main import app
 from sluice.plan.browse.timeline import TimelineMark, TopicTimeline, choose_edges
@@ -87,9 +87,9 @@ def test_a_live_timeline_is_drawn_again_and_begins_with_what_it_lacks(monkeypatc
 
     monkeypatch.setattr("sluice.cli.browse.timeline.connect", connect)
     monkeypatch.setattr("sluice.cli.browse.timeline.read_timeline", read_timeline)
-    monkeypatch.setattr(live, "keep_live", partial(live.keep_live, seconds=0))
+    monkeypatch.setattr(watch_flag, "keep_live", partial(watch_flag.keep_live, seconds=0))
     monkeypatch.setenv("TERM", "xterm")
-    monkeypatch.setattr(live, "make_console", lambda: Console(force_terminal=True, highlight=False, height=40))
+    monkeypatch.setattr(watch_flag, "make_console", lambda: Console(force_terminal=True, highlight=False, height=40))
     result = CliRunner().invoke(app, ["topic", "timeline", "orders", "-w"], catch_exceptions=False)
     assert not views
     assert result.stdout.index("partition 1 is left out") < result.stdout.index("per bar")

@@ -13,7 +13,7 @@ from sluice.api.objects import parse
 from sluice.cli.main import app
 from sluice.cli.replay.control import explain_needless_act, explain_refused_approval, make_reason_unique
 from sluice.cli.replay.create import replay_manifest
-from sluice.plan.replay.control import ControlAct
+from sluice.plan.replay.suspend_resume_cancel import ControlAct
 from tests.unit.cli.replay.test_create import REQUEST, REWIND
 
 

@@ -23,7 +23,7 @@ from sluice.kube.errors import ForbiddenError
 from sluice.plan.kafka_types import GroupDescription, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import TimeStart
 from sluice.plan.replay.planning.target import explain_reordering
-from sluice.plan.replay.rewind.new_positions import PartitionBounds, RewindInput, plan_rewind, rewind_status
+from sluice.plan.replay.rewind.new_group_offsets import PartitionBounds, RewindInput, plan_rewind, rewind_status
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
 COPY = "replay create back -n n --cluster demo --source sales --target copy --from"

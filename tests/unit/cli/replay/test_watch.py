@@ -11,8 +11,8 @@ import pytest
 
 from sluice.api.objects import ReplayJob, parse
 from sluice.cli.replay import watch as replay_watch
+from sluice.cli.replay.expression_error_output import describe_unevaluated
 from sluice.cli.replay.plan_output import print_plan
-from sluice.cli.replay.unevaluated import describe_unevaluated
 from sluice.cli.replay.watch import (
     describe_ending,
     describe_progress,
@@ -20,7 +20,7 @@ from sluice.cli.replay.watch import (
     is_finished_dry_run,
     is_replay_over,
 )
-from sluice.plan.replay.control import ControlAct, token_digest
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, token_digest
 from tests.unit.cli.pseudo_terminal import open_terminal
 
 REWIND = {"mode": "Rewind", "rewind": {"group": "board", "to": {"at": "Earliest"}}}

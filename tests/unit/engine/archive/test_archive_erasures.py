@@ -9,11 +9,11 @@ from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
 from sluice.archive.packs import PackBuilder
 from sluice.engine.archive.reconciler import ArchiveReconciler
-from sluice.manifests.grants import AMENDMENTS, ARCHIVE_ID, WORKER_JOB
+from sluice.manifests.archive_reader_secrets import AMENDMENTS, ARCHIVE_ID, WORKER_JOB
 from sluice.plan.approval import APPROVED_BY
 from sluice.plan.archive.amendments import ArchiveExpiry, NewTimeline
 from sluice.plan.archive.commits import PartitionId
-from sluice.plan.archive.key_replacement import KeyRequest, parse_key_request
+from sluice.plan.archive.reencryption_schedule import KeyRequest, parse_key_request
 from sluice.plan.hold.deny_acls import topic_deny_acls
 from tests.support.archives import ArchivedRecord, make_batch, read_archived
 from tests.unit.engine.archive.aging import (

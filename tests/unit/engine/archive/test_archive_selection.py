@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from sluice.plan.archive import selection, writer_capacity
+from sluice.plan.archive import topic_selection, writer_capacity
 from sluice.plan.archive.commits import KeyId, PartitionId
 from sluice.plan.archive.repairs import Repair
 from sluice.plan.times import format_time
@@ -76,7 +76,7 @@ async def test_a_users_topic_with_two_underscores_is_taken_up_after_an_upgrade(w
     for name in (offsets, "__amazon_msk_canary", "__remote_log_metadata"):
         world.kafka.create_topic(name, 1)
     with monkeypatch.context() as before:
-        before.setattr(selection, "INTERNAL_TOPICS", {offsets, *selection.INTERNAL_TOPICS})
+        before.setattr(topic_selection, "INTERNAL_TOPICS", {offsets, *topic_selection.INTERNAL_TOPICS})
         await world.settle(key := world.put_archive())
     assert list_archived(world) == {"orders"}
     await go_on(world, key)
@@ -88,7 +88,7 @@ async def test_a_users_topic_with_two_underscores_is_taken_up_after_an_upgrade(w
 
 def test_the_names_in_a_status_fit_into_an_object():
     names = {str(number): f"{number:0249}" for number in range(8000)}
-    fields = selection.ArchiveSelection(names, {}).list_for_status()
+    fields = topic_selection.ArchiveSelection(names, {}).list_for_status()
     assert (fields["topics"], len(fields["topic_names"])) == (8000, 1984)
 
 
@@ -102,7 +102,7 @@ def test_the_keys_of_the_topics_that_stay_selected_fit_into_a_secret(selected, o
     names = {
         at: f"team-{n % 200}.orders-{n}{chance.randbytes(random_bytes).hex()}" for n, at in enumerate(ids[:selected])
     }
-    fitting = writer_capacity.leave_out_excess_topics(selection.ArchiveSelection(names, {}, ids), ())
+    fitting = writer_capacity.leave_out_excess_topics(topic_selection.ArchiveSelection(names, {}, ids), ())
     days = [f"2027-01-0{1 + day}" for day in range(writer_capacity.count_key_days(fitting))]
     keys = {KeyId(topic_id, day): chance.randbytes(32) for topic_id in fitting.names for day in days}
     places = [PartitionId(topic_id, number) for topic_id in list(fitting.names)[:1000] for number in range(5)]

@@ -3,7 +3,7 @@
 from datetime import timedelta
 
 from sluice.archive import batch_deletion
-from sluice.engine.archive import deletion
+from sluice.engine.archive import expired_object_deletion
 from tests.unit.engine.archive.aging import (
     ARCHIVE,
     LOCKED,
@@ -91,7 +91,7 @@ async def test_an_operator_that_restarts_after_each_short_pass_still_deletes_eve
     orders = world.writer.add_topic("orders")
     packs = [await write_pack(world, orders) for _ in range(9)]
     await pass_days(world, 1)
-    monkeypatch.setattr(deletion, "SECONDS", 0)
+    monkeypatch.setattr(expired_object_deletion, "SECONDS", 0)
     monkeypatch.setattr(batch_deletion, "_BATCH", 2)
     for _ in range(4):
         await go_on(world, days=1)

@@ -7,15 +7,15 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import Key
-from sluice.archive import grants
+from sluice.archive import replay_read_grants
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.grants import ArchiveGrant, WantedRanges
+from sluice.archive.replay_read_grants import ArchiveGrant, WantedRanges
 from sluice.engine.archive.grants import GrantKeeper, withdraw_grants
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.workers.credentials import revoke_workers
 from sluice.engine.workers.jobs import WorkerJobs
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
-from sluice.manifests.grants import GRANT_VERSION
+from sluice.manifests.archive_reader_secrets import GRANT_VERSION
 from sluice.plan.archive.commits import PartitionId
 from tests.simulation.bucket import MemoryBucket
 from tests.support.filled_archive import FilledArchive, NewChunk
@@ -31,7 +31,7 @@ def world():
 
 @pytest.fixture
 async def archive(monkeypatch):
-    monkeypatch.setattr(grants, "_LONGEST_WINDOW", 4)
+    monkeypatch.setattr(replay_read_grants, "_LONGEST_WINDOW", 4)
     made = await FilledArchive.create(MemoryBucket().open())
     await made.commit(*([NewChunk(PLACE, first, first + 10)] for first in range(0, 100, 10)))
     return made
@@ -88,7 +88,7 @@ async def test_the_window_moves_on_when_half_of_it_is_copied_and_urls_are_renewe
     world.now += timedelta(seconds=60)
     await keep(25)
     assert read_grant(world, workers).windows[PLACE].start == 20
-    world.now += timedelta(seconds=grants.URL_SECONDS / 3)
+    world.now += timedelta(seconds=replay_read_grants.URL_SECONDS / 3)
     await keep(25)
     assert read_grant(world, workers).windows[PLACE].start == 25
 

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sluice.api.reasons import Reason
-from sluice.archive import longer_locks
+from sluice.archive import object_lock_extension
 from sluice.engine.archive import locks
 from sluice.engine.runtime.conditions import write_paused
 from sluice.plan.archive.locks import choose_term_of_held
@@ -39,7 +39,7 @@ def list_locked(world):
 @pytest.fixture
 def short_passes(monkeypatch):
     monkeypatch.setattr(locks, "SECONDS", 0)
-    monkeypatch.setattr(longer_locks, "_OBJECTS", 4)
+    monkeypatch.setattr(object_lock_extension, "_OBJECTS", 4)
 
 
 @pytest.mark.parametrize(("days_held", "days_locked"), [(0, 7), (70, 7), (365, 36.5), (3650, 365)])

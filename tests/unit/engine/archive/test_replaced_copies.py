@@ -6,10 +6,10 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.archive import listings
+from sluice.archive import replacement_chunk_lists
 from sluice.archive.chain import AmendmentChain
 from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.rewriting import remove_erased_records
+from sluice.archive.reencryption import remove_erased_records
 from sluice.engine.erasure.archives import _list_former_keys
 from sluice.plan.archive.commits import DamagedCopy
 from tests.support.archives import read_archived
@@ -121,7 +121,7 @@ async def test_a_reader_that_has_not_heard_of_the_job_yet_finds_its_objects_for_
 
 
 async def test_an_archive_that_has_grown_reads_only_its_newest_listings_and_then_shrinks(monkeypatch):
-    monkeypatch.setattr(listings, "_PAGE_CHUNKS", 1)
+    monkeypatch.setattr(replacement_chunk_lists, "_PAGE_CHUNKS", 1)
     world = await archive_days()
     for name in CUSTOMERS[:4]:
         await rewrite_without_cleanup(world, name)

@@ -9,7 +9,7 @@ import pytest
 from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.archive.reconciler import ArchiveReconciler
-from sluice.plan.archive.key_destruction import KeyDestruction, plan_versions
+from sluice.plan.archive.vault_key_version_schedule import KeyDestruction, plan_versions
 from tests.simulation.bucket import MemoryVault
 from tests.unit.engine.archive.aging import (
     ARCHIVE,

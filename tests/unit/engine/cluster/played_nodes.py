@@ -9,8 +9,8 @@ from typing import Any
 from sluice.api.certificates import KeysStatus
 from sluice.api.objects import Cluster
 from sluice.engine.cluster.certificates import ClusterCertificates
-from sluice.engine.cluster.keys.listener_files import OWN, WantedFiles
-from sluice.engine.cluster.keys.node_keys import node_keys
+from sluice.engine.cluster.keys.broker_certificate_secrets import OWN, WantedFiles
+from sluice.engine.cluster.keys.node_certificate_modes import node_keys
 from sluice.engine.cluster.step_values import KeysView
 from sluice.kafka.tls_handshake import Handshake
 from sluice.kube import pki

@@ -1,6 +1,6 @@
 """The steps of a reconciliation share one description of the topics, and the restart gate keeps only what it needs."""
 
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.upgrade.restarts import kafka_state, read_kafka_state
 from tests.unit.engine.world import ADDRESS, World
 

@@ -9,9 +9,9 @@ import pytest
 
 from sluice.api.cluster import NodeStatus
 from sluice.api.placement import Transfer
-from sluice.engine.cluster.gated_nodes import add_leftover_nodes
+from sluice.engine.cluster.kafka_admin_steps import RunningKafka
 from sluice.engine.cluster.log_recovery import RecoveryWatches
-from sluice.engine.cluster.running_kafka import RunningKafka
+from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import node_states
 from sluice.observability.http_pages import FetchError

@@ -15,8 +15,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.api.certificates import Subject
-from sluice.engine.cluster.keys.listener_files import OWN
-from sluice.engine.cluster.keys.node_keys import node_keys
+from sluice.engine.cluster.keys.broker_certificate_secrets import OWN
+from sluice.engine.cluster.keys.node_certificate_modes import node_keys
 from sluice.engine.cluster.step_values import KeysView
 from sluice.engine.runtime.errors import UserError
 from sluice.kafka.tls_handshake import shake_hands

@@ -8,15 +8,15 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import key_of
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
-from sluice.engine.cluster.spread import SpreadMonitor
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.step_values import KafkaView, ReplicaProgress, VoterState
+from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
 from sluice.engine.runtime import conditions
-from sluice.plan.cluster.spread import count_narrow_partitions
+from sluice.plan.cluster.zone_spread import count_narrow_partitions
 from sluice.plan.doctor.cluster_checks import ClusterFacts, diagnose_cluster
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, Reassignment, TopicPartition
 from sluice.plan.manifest_check import CheckLevel, ManifestChange, store_manifest
-from sluice.plan.replicas.moves import PlacementBrokers
+from sluice.plan.replicas.move_selection import PlacementBrokers
 from tests.unit.engine.cluster.clusters import DEMO, load_objects
 from tests.unit.engine.cluster.zoned_nodes import add_machines, apply_pools, forbid_machines, make_pool, schedule_pod
 from tests.unit.engine.world import NOW

@@ -8,13 +8,13 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.placement import Transfer
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecision, NodesView, ObservedCluster
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
-from sluice.engine.erasure.copies import find_copies
+from sluice.engine.erasure.find_key_copies import find_copies
 from sluice.kafka.supervisors import NoSupervisorError, SupervisorError
-from sluice.manifests import placement_records
+from sluice.manifests import lost_broker_replica_records
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import ClusterIdentity
@@ -79,7 +79,9 @@ async def reconcile(world, *, full=False, returns=False):
         objects = await load_objects(world, cluster)
         before = {"orders": {0: (0, 2), 1: (0, 2)}}
         owner = cluster.owner_reference()
-        await objects.ensure(placement_records.placements_record(CLUSTER.name, CLUSTER.namespace, 2, before, owner))
+        await objects.ensure(
+            lost_broker_replica_records.placements_record(CLUSTER.name, CLUSTER.namespace, 2, before, owner)
+        )
         kafka = replace(kafka, clearing=strays.clearing, snapshot=KafkaSnapshot(await world.admin()))
         await ReplicaMover(world.context).advance(cluster, objects, observed, kafka, decided)
     return strays

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from sluice.engine.erasure import reconciler, search_and_tombstones, shared_reading
+from sluice.engine.erasure import reconciler, search_and_tombstones, shared_key_searches
 from tests.unit.engine.erasure.erasures import (
     FOLLOWER,
     REPLICAS,
@@ -93,7 +93,7 @@ async def test_the_others_go_on_when_the_one_that_reads_is_no_longer_reconciled(
     fetches = world.customers.fetches
     await run_to_end(world, other, rounds=3)
     assert world.customers.fetches == fetches
-    monkeypatch.setattr(shared_reading, "LEAD_SECONDS", 0.0)
+    monkeypatch.setattr(shared_key_searches, "LEAD_SECONDS", 0.0)
     await run_to_end(world, other, rounds=30)
     assert list_found(world, other) == [(2, 1, 13)]
 

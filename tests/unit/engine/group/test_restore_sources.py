@@ -15,7 +15,7 @@ from sluice.journal.rewind_ledger import RewindEntry, RewindState
 from sluice.plan.group.lost_offsets import with_rewinds
 from sluice.plan.group.snapshot import RewoundOffsets, Snapshot
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.rewind.new_positions import PositionMove, RewindPlan
+from sluice.plan.replay.rewind.new_group_offsets import PositionMove, RewindPlan
 from sluice.plan.times import format_time
 from tests.unit.engine.group.groups import A, B, add_to_ledger, list_kept, lose_offsets, put_group, scan_later
 from tests.unit.engine.group.test_protection import READ, put_expired_group

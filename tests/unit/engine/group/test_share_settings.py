@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from sluice.engine.group.scan import GroupScan, ObservedGroup
 from sluice.engine.group.share_settings import ShareSettingsStep
+from sluice.engine.group.step_interface import GroupScan, ObservedGroup
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.steps import StepReport
 from sluice.kafka.errors import KafkaUnreachableError

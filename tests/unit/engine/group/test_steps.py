@@ -11,7 +11,7 @@ from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.lag_reporting import ObjectiveStep
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
-from sluice.engine.group.scan import GroupScan, GroupStep
+from sluice.engine.group.step_interface import GroupScan, GroupStep
 from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
 from sluice.engine.runtime.loop import ReconcileLoop

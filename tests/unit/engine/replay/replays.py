@@ -4,8 +4,8 @@ import json
 from datetime import timedelta
 
 from sluice.api.objects import Key
-from sluice.engine.replay import cleanup, control, running
-from sluice.engine.replay.planning import changed_spec, estimate, live_writers
+from sluice.engine.replay import cleanup, running, suspend_resume_cancel
+from sluice.engine.replay.planning import active_producers, changed_spec, estimate
 from sluice.engine.replay.reconciler import ReplayJobReconciler
 from sluice.engine.runtime.audit import AuditService
 from sluice.engine.runtime.reconciler import Outcome
@@ -151,7 +151,7 @@ def make_replay_world(monkeypatch, *, judges_in_child=False):
     if not judges_in_child:
         monkeypatch.setattr(estimate, "_run_trial_process", judge)
 
-    monkeypatch.setattr(live_writers, "_PAUSE_SECONDS", 0.0)
+    monkeypatch.setattr(active_producers, "_PAUSE_SECONDS", 0.0)
     world = World(_start_reconciler)
     world.write_events()
     world.job, world.traces_by_address = JobHandle(world), {}
@@ -288,9 +288,9 @@ def _note_effects(world, monkeypatch):
     note(Ledger, "write", lambda entry: [f"entered {entry.state}"])
     note(KafkaAdmin, "delete_acls_of", lambda *_: ["rights taken"])
     note(running, "commit_starts", lambda *_: ["starts committed"])
-    note(control, "recommit_positions", lambda _, positions: [f"recommitted {numbers(positions)}"])
-    note(control, "renew_positions", lambda _, __, shards: [f"kept {numbers(*shards.values())}"])
-    for module in (control, cleanup):
+    note(suspend_resume_cancel, "recommit_positions", lambda _, positions: [f"recommitted {numbers(positions)}"])
+    note(suspend_resume_cancel, "renew_positions", lambda _, __, shards: [f"kept {numbers(*shards.values())}"])
+    for module in (suspend_resume_cancel, cleanup):
         note(
             module,
             "end_transactions",

@@ -9,7 +9,7 @@ import pytest
 
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from sluice.plan.replay.control import ControlAct, token_digest
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, token_digest
 from sluice.schema.schema import Schema
 from sluice.worker.selection.record_rules import ValueRule
 from tests.unit.engine.replay.replays import JOB, make_replay_world, put_cluster, put_topic, write_records

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sluice.engine.workers.routes import find_shared_login_warning
+from sluice.engine.workers.listener_choice import find_shared_login_warning
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.range_and_target_warnings import (
     describe_curtailed_range,

@@ -8,9 +8,9 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
-from sluice.archive import grants
+from sluice.archive import replay_read_grants
 from sluice.archive.erased_keys import erase_key
-from sluice.archive.grants import ArchiveGrant
+from sluice.archive.replay_read_grants import ArchiveGrant
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import DamagedCopy, Gap, GapCause, PartitionId
 from sluice.worker.assignment import ArchiveReading
@@ -456,7 +456,7 @@ async def test_a_completed_replay_of_an_earlier_topic_stays_completed_though_the
 
 async def test_latest_per_key_is_refused_where_one_grant_cannot_hold_the_range(world, archive, monkeypatch):
     await archive_source(world, archive)
-    monkeypatch.setattr(grants, "MOST_CHUNKS", 12)
+    monkeypatch.setattr(replay_read_grants, "MOST_CHUNKS", 12)
     assert "latestPerKey" in await refuse(world, select={"latestPerKey": True}, **read_from())
 
 

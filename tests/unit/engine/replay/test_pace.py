@@ -12,13 +12,13 @@ from sluice.api.replay_pace import Pace
 from sluice.engine.replay.assignment import worker_rates
 from sluice.engine.replay.worker_quota import worker_quota
 from sluice.engine.workers.credentials import worker_acls
-from sluice.plan.replay.control import pace_digest
 from sluice.plan.replay.planning.topics import watched_group
+from sluice.plan.replay.suspend_resume_cancel import pace_digest
 from sluice.worker.assignment import WorkerLimits
-from sluice.worker.pace.original_rhythm import Rhythm
+from sluice.worker.pace.original_timing import Rhythm
 from sluice.worker.pace.pauses import LagRule
 from sluice.worker.pace.rate import Rates
-from sluice.worker.selection.fetched_batches import MOST_TOGETHER
+from sluice.worker.selection.pass_through_or_repack import MOST_TOGETHER
 from tests.unit.engine.replay.credentials.test_access import login
 from tests.unit.engine.replay.replays import JOB, deny_operator
 from tests.unit.engine.world import World

@@ -9,7 +9,7 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import Key
-from sluice.engine.replay import control
+from sluice.engine.replay import suspend_resume_cancel
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.ledger import LedgerState
@@ -242,7 +242,7 @@ async def test_positions_that_vanish_while_a_replay_completes_are_reported_as_lo
 
     await start_replay(world)
     world.traces.at(100, 100, 100)
-    monkeypatch.setattr(control, "end_transactions", delete_target)
+    monkeypatch.setattr(suspend_resume_cancel, "end_transactions", delete_target)
     await world.job.reconcile(2)
     assert condition(world, "Failed")[1] == "PositionLost"
     assert LedgerState.COMPLETED not in world.traces.ledger

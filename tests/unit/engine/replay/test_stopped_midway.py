@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from sluice.engine.replay import cleanup, control
+from sluice.engine.replay import cleanup, suspend_resume_cancel
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.audit import AuditLog
 from sluice.journal.ledger import Ledger, LedgerState
@@ -39,7 +39,7 @@ def one_has_failed(world: World) -> None:
 
 def commit_once_more(world: World, monkeypatch: pytest.MonkeyPatch, *offsets: int) -> None:
     """Workers commit until others take their place."""
-    for module in (control, cleanup):
+    for module in (suspend_resume_cancel, cleanup):
         original = module.end_transactions
 
         async def last(*args: Any, original: Any = original) -> None:
@@ -104,7 +104,7 @@ async def test_an_operator_may_die_after_each_effect_and_it_fails_for_the_same_r
         world.now += timedelta(hours=1)
     lifetime = Lifetime(monkeypatch)
     lifetime.counts(world.context.kube, "patch", "delete", "apply", "create_if_absent")
-    lifetime.counts(control, "end_transactions")
+    lifetime.counts(suspend_resume_cancel, "end_transactions")
     lifetime.counts(Ledger, "write")
     lifetime.counts(AuditLog, "write")
     for survived in range(20):

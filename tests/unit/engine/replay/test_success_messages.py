@@ -11,7 +11,7 @@ import pytest
 from sluice.api.objects import ReplayJob
 from sluice.cli.replay.watch import describe_ending
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.plan.replay.reports import describe_outcome
+from sluice.plan.replay.status_messages import describe_outcome
 from tests.unit.engine.replay.replays import JOB, add_targets
 from tests.unit.engine.world import World
 from tests.unit.plan.replay.test_outcome import plan, progress

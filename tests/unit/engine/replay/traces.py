@@ -5,7 +5,7 @@ from collections.abc import MutableMapping
 
 from sluice.journal import audit, ledger
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from sluice.journal.positions import _parse_position, _to_offset
+from sluice.journal.replay_positions import _parse_position, _to_offset
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.offset_metadata import Counts

@@ -5,14 +5,14 @@ from unittest.mock import patch
 
 import pytest
 
-from sluice.engine.restore import copying
+from sluice.engine.restore import worker_setup
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.worker.assignment import Assignment, KafkaAccess
-from sluice.worker.restore import joining
+from sluice.worker.restore import join_chunks_across_commits
 from tests.unit.engine.restore.restores import (
     RESTORE,
     advance,
@@ -92,7 +92,10 @@ async def test_positions_that_sluice_commits_again_keep_the_workers_notes(world)
         await archive.commit()
     archive.append(orders, 0, [b"lost"])
     world.bucket().lose((await archive.commit(point=True)).chunks[0].pack.name)
-    with patch.object(copying, "count_trackable_keys", lambda _: 20), patch.object(joining, "_LARGE_BYTES", 800):
+    with (
+        patch.object(worker_setup, "count_trackable_keys", lambda _: 20),
+        patch.object(join_chunks_across_commits, "_LARGE_BYTES", 800),
+    ):
         await begin_restore(world)
         await advance(world, 1)
     before = {place: position.note for place, position in (await read_workers_positions(world)).items()}
@@ -223,10 +226,10 @@ def make_large_plan(topics, groups):
 
 def test_ten_thousand_partitions_with_five_groups_each_fit_into_the_workers_plan():
     plan = make_large_plan(1000, 5)
-    copying.require_room(plan)
+    worker_setup.require_room(plan)
     ids = {topic.name: topic.source_id[::-1] for topic in plan.topics}
-    assignment = copying.build_assignment(plan, "n", "run", KafkaAccess(("k:1",)), ids, dict.fromkeys(ids, 2**26))
-    text = copying.encode_assignment(assignment)
+    assignment = worker_setup.build_assignment(plan, "n", "run", KafkaAccess(("k:1",)), ids, dict.fromkeys(ids, 2**26))
+    text = worker_setup.encode_assignment(assignment)
     assert (len(assignment.to_json()) > 2**20, len(text) < 2**20 * 0.6) == (True, True)
     assert Assignment.from_json(text) == assignment
 
@@ -235,7 +238,7 @@ def test_ten_thousand_partitions_with_five_groups_each_fit_into_the_workers_plan
 async def test_workers_restore_by_a_compressed_plan_and_keep_it(world):
     await archive_kafka(world)
     lost = await lose_everything(world)
-    with patch.object(copying, "_LARGEST_ASSIGNMENT", 0), patch("sluice.engine.restore.planning.require_room"):
+    with patch.object(worker_setup, "_LARGEST_ASSIGNMENT", 0), patch("sluice.engine.restore.planning.require_room"):
         await advance(world, 2, workers=False)
         (job,) = world.kubernetes.peek_all("Job")
         await advance(world, 5, workers=False)

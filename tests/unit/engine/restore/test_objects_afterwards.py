@@ -9,8 +9,8 @@ from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.restore.marker_acls import choose_acls, find_revocations
-from sluice.plan.restore.other_ids import TopicLifetime, find_other_ids
+from sluice.plan.restore.previous_topic_ids import TopicLifetime, find_other_ids
+from sluice.plan.restore.revocation_and_hold_acls import choose_acls, find_revocations
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, login_acl, revocation_acl
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl
 from tests.simulation.kafka.batches import NewRecord

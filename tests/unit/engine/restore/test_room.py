@@ -4,7 +4,7 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from sluice.worker.archiver import survey
+from sluice.worker.archiver import kafka_metadata_polling
 from tests.simulation.kafka import NewRecord
 from tests.unit.engine.restore.restores import (
     advance,
@@ -68,7 +68,9 @@ async def test_a_compacted_topic_is_never_refused_for_its_history(world, has_siz
     await archive_kafka(world)
     world.kafka.clean()
     with patch.object(
-        survey, "read_partition_sizes", survey.read_partition_sizes if has_sizes else AsyncMock(return_value={})
+        kafka_metadata_polling,
+        "read_partition_sizes",
+        kafka_metadata_polling.read_partition_sizes if has_sizes else AsyncMock(return_value={}),
     ):
         await archive_kafka(world)
     await lose_everything(world)

@@ -11,16 +11,16 @@ import pytest
 from sluice.archive.access import ArchiveAccess
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.grants import withdraw_grants
-from sluice.engine.restore import copying
+from sluice.engine.restore import worker_setup
 from sluice.engine.runtime.errors import WaitingError
-from sluice.journal.positions import read_positions
+from sluice.journal.replay_positions import read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import ArchiveExpiry
 from sluice.plan.archive.commits import KeyId, PartitionId
 from sluice.plan.kafka_types import TopicPartition
-from sluice.worker.restore import chunk_reader, joining
+from sluice.worker.restore import chunk_reader, join_chunks_across_commits
 from tests.support.archives import ArchiveBuilder, ArchivedRecord
 from tests.unit.engine.restore.restores import (
     RESTORE,
@@ -188,11 +188,11 @@ async def test_reading_stays_a_bounded_way_ahead_of_a_kafka_that_takes_nothing(w
     for _ in range(60):
         archive.append(orders, 0, [bytes(20_000)])
         await archive.commit(point=True)
-    small = copying.WorkerLimits(buffer_bytes=50_000, fetch_bytes=50_000)
+    small = worker_setup.WorkerLimits(buffer_bytes=50_000, fetch_bytes=50_000)
     with (
-        patch.object(copying, "RESTORE_LIMITS", small),
+        patch.object(worker_setup, "RESTORE_LIMITS", small),
         patch.object(chunk_reader, "_GROUP_BYTES", 10_000),
-        patch.object(joining, "_LARGE_BYTES", 10_000),
+        patch.object(join_chunks_across_commits, "_LARGE_BYTES", 10_000),
         patch("sluice.worker.restore.source._QUEUED_BYTES", 50_000),
         patch("sluice.worker.kafka_sink.KafkaSink.send", lambda *_, **__: asyncio.sleep(0)),
     ):
@@ -445,8 +445,8 @@ async def test_too_many_keys_cost_rounds_or_more_records_but_no_keys_last_value(
             archive.append(state, partition, [(b"%d" % chance.randrange(40), b"%d" % number) for _ in range(10)])
         await archive.commit(point=True)
     with (
-        patch.object(copying, "count_trackable_keys", lambda _: most_keys),
-        patch.object(joining, "_LARGE_BYTES", 800),
+        patch.object(worker_setup, "count_trackable_keys", lambda _: most_keys),
+        patch.object(join_chunks_across_commits, "_LARGE_BYTES", 800),
     ):
         await begin_restore(world)
         status = await advance(world)

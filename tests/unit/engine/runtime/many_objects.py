@@ -15,7 +15,7 @@ from sluice.engine.runtime.queue import DueKeys
 from sluice.engine.topic.drift_scan import DriftScan
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
-from sluice.handlers.dispatch import Dispatcher
+from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from tests.simulation.kubernetes.store import EtcdSnapshot, StoredObject
 from tests.unit.engine.world import CLUSTER, World, until
 

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.engine.erasure.search_and_tombstones import ErasureReader
-from sluice.engine.erasure.shared_reading import ErasureProgress, OtherErasures
+from sluice.engine.erasure.shared_key_searches import ErasureProgress, OtherErasures
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.doctor.object_advice import diagnose_object

@@ -11,7 +11,7 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecision, NodesView, ObservedCluster

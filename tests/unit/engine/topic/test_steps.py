@@ -11,8 +11,8 @@ from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
 from sluice.engine.topic import reconciler
-from sluice.engine.topic.scan import TopicScan
 from sluice.engine.topic.status import WATCH_SECONDS
+from sluice.engine.topic.step_values import TopicScan
 from sluice.kafka.errors import KafkaUnreachableError
 from tests.unit.engine.world import World
 

@@ -10,9 +10,9 @@ import pytest
 
 from sluice.cli import topic_verify
 from sluice.engine.runtime.errors import NotLeaderError
-from sluice.engine.topic import log_tally, reconciler, verification
-from sluice.engine.topic.log_tally import KeyPlaces
-from sluice.plan.topic.verification import LogCounts, find_retained_ids
+from sluice.engine.topic import full_scan, reconciler, record_batch_statistics
+from sluice.engine.topic.record_batch_statistics import KeyPlaces
+from sluice.plan.topic.full_scan import LogCounts, find_retained_ids
 from tests.simulation.kafka import NewRecord
 from tests.support.archives import ArchiveBuilder, ArchivedRecord
 from tests.unit.engine.topic.keyed_logs import (
@@ -33,10 +33,10 @@ GUID = "0f8fad5b-d9cb-469f-a165-70867728950e"
 
 @pytest.fixture(autouse=True)
 def _small_steps(monkeypatch):
-    monkeypatch.setattr(verification, "RETRY_SECONDS", 0)
-    monkeypatch.setattr(verification, "_FETCH_BYTES", 500)
-    monkeypatch.setattr(verification, "_FETCH_WAIT_MS", 0)
-    monkeypatch.setattr(log_tally, "_RECORDS_TOGETHER", 15)
+    monkeypatch.setattr(full_scan, "RETRY_SECONDS", 0)
+    monkeypatch.setattr(full_scan, "_FETCH_BYTES", 500)
+    monkeypatch.setattr(full_scan, "_FETCH_WAIT_MS", 0)
+    monkeypatch.setattr(record_batch_statistics, "_RECORDS_TOGETHER", 15)
 
 
 def frame(schema_id):

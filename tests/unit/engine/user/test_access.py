@@ -12,7 +12,7 @@ import pytest
 
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
-from sluice.engine.user import propagation
+from sluice.engine.user import broker_propagation_check
 from sluice.manifests.metadata import encode_secret_data
 from sluice.plan.kafka_types import AclBinding
 from tests.unit.engine.user.users import (
@@ -140,7 +140,7 @@ async def test_a_user_in_trouble_is_revoked_and_gets_its_next_login_when_it_is_m
 async def test_the_revocation_of_a_paused_user_is_not_reported_before_every_broker_has_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(propagation, "ANSWER_SECONDS", 0.5)
+    monkeypatch.setattr(broker_propagation_check, "ANSWER_SECONDS", 0.5)
     world = with_keys("own")
     await apply_user(world)
     annotate_user(world, "paused", "true")

@@ -3,9 +3,9 @@
 import pytest
 
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.user import propagation
+from sluice.engine.user import broker_propagation_check
 from sluice.engine.user.reconciler import UserReconciler
-from sluice.kafka.admin import security
+from sluice.kafka.admin import acls_scram_quotas
 from tests.unit.engine.window.windows import make_window_world, open_window, settle_all
 from tests.unit.engine.world import CLUSTER, World, edit_replies
 
@@ -15,8 +15,8 @@ LATE = 2
 
 @pytest.fixture(autouse=True)
 def wait_briefly(monkeypatch):
-    monkeypatch.setattr(security, "PROPAGATION_SECONDS", 0.05)
-    monkeypatch.setattr(propagation, "ACL_SECONDS", 0.01)
+    monkeypatch.setattr(acls_scram_quotas, "PROPAGATION_SECONDS", 0.05)
+    monkeypatch.setattr(broker_propagation_check, "ACL_SECONDS", 0.01)
 
 
 def freeze_acls(kafka):

@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import parse
-from sluice.engine.user.orphans import OrphanedAccess
+from sluice.engine.user.orphaned_principals import OrphanedAccess
 from sluice.engine.user.secret import DELETED_USER
 from sluice.manifests.metadata import encode_secret_data
 from sluice.plan.user.tokens import subject_owner_acl

@@ -10,7 +10,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.manifests.client_config import ClientAccess, java_properties
-from sluice.plan.user.own_password import find_password_flaw
+from sluice.plan.user.user_provided_password import find_password_flaw
 from tests.simulation.kubernetes.values import omit
 from tests.unit.engine.user.users import (
     SECRET_KEY,

@@ -9,9 +9,9 @@ import pytest
 
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
-from sluice.cli.user_keys import explain_refused_request
+from sluice.cli.user_rotate_and_revoke import explain_refused_request
 from sluice.engine.runtime.errors import UserError, WaitingError
-from sluice.engine.user import propagation
+from sluice.engine.user import broker_propagation_check
 from sluice.manifests.metadata import encode_secret_data
 from sluice.plan.kafka_types import AclBinding
 from tests.unit.engine.user.users import (
@@ -168,11 +168,11 @@ async def test_a_former_principal_is_not_ended_for_being_unseen_but_by_max_overl
 
 
 async def test_the_secret_stays_while_a_broker_lacks_the_rights(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(propagation, "ANSWER_SECONDS", 0.5)
+    monkeypatch.setattr(broker_propagation_check, "ANSWER_SECONDS", 0.5)
     first = await apply_before_keys(world)
     annotate_user(world, "rotate")
     delay_acls(world.kafka, {2: 1000})
-    monkeypatch.setattr("sluice.engine.user.propagation.ACL_SECONDS", 0.01)
+    monkeypatch.setattr("sluice.engine.user.broker_propagation_check.ACL_SECONDS", 0.01)
     assert "broker 2 has not yet confirmed" in (await world.try_reconcile(USER_KEY)).message
     assert read_secret(world) == first
     world.billing.annotations = {}

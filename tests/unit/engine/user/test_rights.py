@@ -6,10 +6,10 @@ from itertools import count
 
 import pytest
 
-from sluice.engine.user.rights import apply_acl_changes
+from sluice.engine.user.acls_and_quotas import apply_acl_changes
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import acl_changes
+from sluice.plan.user.acl_and_quota_changes import acl_changes
 from tests.unit.engine.world import World
 
 

@@ -10,7 +10,7 @@ import pytest
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.objects import Key
 from sluice.engine.runtime import deletion
-from sluice.plan.topic.retention_checks import topics_named_by_holds
+from sluice.plan.topic.retention_check_findings import topics_named_by_holds
 from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, retention_rows
 from tests.unit.engine.window.windows import (
     CLASSES,

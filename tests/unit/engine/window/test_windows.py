@@ -12,7 +12,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.handlers.dispatch import Dispatcher
+from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.journal import audit
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.admission import ClusterView, list_refusals

@@ -13,8 +13,8 @@ from sluice.engine.replay.identity import REPLAY_WORKERS
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.workers.credentials import WorkerCredentials, revoke_workers
 from sluice.engine.workers.jobs import WorkerJobs, delete_worker_job, suspend_worker_job
+from sluice.engine.workers.listener_choice import find_routes
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
-from sluice.engine.workers.routes import find_routes
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.workers.pods import JobState

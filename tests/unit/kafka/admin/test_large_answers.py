@@ -9,7 +9,12 @@ from kafka.protocol.admin import DescribeLogDirsResponse
 from kafka.protocol.metadata import MetadataResponse
 
 from sluice.kafka.admin.cluster import _log_dir
-from sluice.kafka.admin.large_answers import LOG_DIRS_VERSIONS, METADATA_VERSIONS, decode_log_dirs, decode_topics
+from sluice.kafka.admin.metadata_and_logdirs_decoding import (
+    LOG_DIRS_VERSIONS,
+    METADATA_VERSIONS,
+    decode_log_dirs,
+    decode_topics,
+)
 from sluice.kafka.admin.topics import _topic
 from tests.unit.engine.world import ADDRESS, World
 

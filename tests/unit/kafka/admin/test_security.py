@@ -9,7 +9,7 @@ import pytest
 from kafka.protocol.api_message import ApiMessage
 
 from sluice.api.user import Operation, PatternType, ResourceType
-from sluice.kafka.admin import security
+from sluice.kafka.admin import acls_scram_quotas
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
@@ -51,9 +51,9 @@ async def test_an_acl_of_a_kind_that_nobody_here_knows_is_seen_and_can_be_delete
 @pytest.mark.parametrize(
     ("words", "numbers"),
     [
-        (ResourceType, security.RESOURCES),
-        (PatternType, security.PATTERNS),
-        (Operation, security.OPERATIONS),
+        (ResourceType, acls_scram_quotas.RESOURCES),
+        (PatternType, acls_scram_quotas.PATTERNS),
+        (Operation, acls_scram_quotas.OPERATIONS),
     ],
 )
 def test_every_word_of_the_spec_has_its_number(words: Any, numbers: dict[str, int]) -> None:

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 from kafka.protocol.admin import CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest
 
-from sluice.engine.user.rights import apply_acl_changes
-from sluice.kafka.admin import security
+from sluice.engine.user.acls_and_quotas import apply_acl_changes
+from sluice.kafka.admin import acls_scram_quotas
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import acl_changes
+from sluice.plan.user.acl_and_quota_changes import acl_changes
 from tests.simulation.kafka import Acl, Kafka, Network
 
 LATE = 2
@@ -32,7 +32,7 @@ def kafka() -> Kafka:
 
 @pytest.fixture
 async def admin(kafka: Kafka, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[KafkaAdmin]:
-    monkeypatch.setattr(security, "_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(acls_scram_quotas, "_PAUSE_SECONDS", 0)
     network = Network()
     network.add("kafka.example:9092", kafka)
     with network.installed():
@@ -97,7 +97,7 @@ async def test_each_step_of_a_change_of_rights_waits_until_every_broker_knows_th
 async def test_a_broker_that_stays_behind_holds_up_no_revocation(
     kafka: Kafka, admin: KafkaAdmin, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(security, "PROPAGATION_SECONDS", 0.02)
+    monkeypatch.setattr(acls_scram_quotas, "PROPAGATION_SECONDS", 0.02)
     kafka.acls = [Acl(*rule) for rule in rules("Literal")]
     LateBroker(kafka, monkeypatch, float("inf"))
     with caplog.at_level("WARNING"):

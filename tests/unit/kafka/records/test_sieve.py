@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import random
 
+from sluice.kafka.records.byte_prefilter import MOST_NEEDLES, RecordSieve
 from sluice.kafka.records.records import varint
-from sluice.kafka.records.sieve import MOST_NEEDLES, RecordSieve
 
 
 def _frame(*records: bytes) -> bytes:

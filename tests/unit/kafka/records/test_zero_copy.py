@@ -22,7 +22,7 @@ from sluice.kafka.records.records import Record, content_of, write_batch
 from sluice.kafka.records.zero_copy import Pipe, Pipes
 from sluice.kafka.wire.fetch_produce import FetchedPartition, FetchLayout, fetch_response
 from sluice.kafka.wire.incoming import ResponseReader
-from sluice.kafka.wire.outgoing import SendQueue
+from sluice.kafka.wire.socket_writer import SendQueue
 
 TOPIC = uuid.UUID(int=77)
 SIZES = {0: [300_000, 200_000, 5, 400_000], 1: [], 2: [10], 3: [700_000]}

@@ -18,7 +18,7 @@ from sluice.kafka.wire import connection as wire
 from sluice.kafka.wire.connection import Connection
 from sluice.kafka.wire.fetch_produce import FETCH, fetch_request
 from sluice.kafka.wire.incoming import ConnectionLostError
-from sluice.kafka.wire.outgoing import first_bytes
+from sluice.kafka.wire.socket_writer import first_bytes
 from sluice.worker.kafka_sink import SendWindow
 from tests.simulation.kafka.listeners import Lost
 from tests.unit.kafka.records.test_zero_copy import connected

@@ -5,7 +5,7 @@ import pytest
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
-from sluice.kafka.wire.reading import OFFSET_OUT_OF_RANGE, OffsetRange, read_range
+from sluice.kafka.wire.fetch_loop import OFFSET_OUT_OF_RANGE, OffsetRange, read_range
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.worker.copying import END, PER_BATCH, SOURCE, Brokers
 

@@ -4,7 +4,7 @@ import json
 
 from sluice.plan.browse.avro_notation import encode_avro
 from sluice.schema.schema import compile_schema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 
 
 def encode(branch, value):

@@ -9,7 +9,7 @@ from kafka.partitioner.default import murmur2
 
 from sluice.api.choices import Partitioner
 from sluice.kafka.records.key_partition import hash_key
-from sluice.plan.browse.key_places import KeyPlacer
+from sluice.plan.browse.produce_partition_choice import KeyPlacer
 from sluice.plan.browse.raw_record import RawRecord
 
 KEYS = [b"customer-%d" % number for number in range(1, 41)]

@@ -9,8 +9,8 @@ from sluice.plan.browse.encoding import list_encodings
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.record_input import InputFlags, InputLineError, RecordParser
 from sluice.schema.avro_encoding import encode_number
+from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema
-from sluice.schema.versions import VersionFinder
 
 
 def make_orders(values):

@@ -12,12 +12,12 @@ from decimal import Decimal
 import fastavro
 import pytest
 
+from sluice.plan.browse.dead_letter_failure_text import RecordFailure, read_failure
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.record_failure import RecordFailure, read_failure
 from sluice.plan.browse.record_input import InputFlags, InputLineError, LineSplitter, RecordParser
 from sluice.schema.schema import Schema
-from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 
 FIELDS = {
     "id": "long",

@@ -10,13 +10,13 @@ from typer.testing import CliRunner
 
 from sluice.cli.main import app
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
+from sluice.plan.browse.empty_search_hints import describe_extent, describe_sample
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.search_hints import describe_extent, describe_sample
 from sluice.plan.browse.search_keys import resolve_words
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.schema.schema import Schema
-from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 
 APP = (("app", b"checkout-2.1"), ("id", b"\0\0\0\5"))
 

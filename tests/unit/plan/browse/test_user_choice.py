@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from sluice.plan.browse.user_acls import UserAcls, read_user_acls
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, cover_need, rank_users
-from sluice.plan.browse.user_rights import UserAcls, read_user_acls
 
 READ, WRITE, DESCRIBE = KafkaAction.READ, KafkaAction.WRITE, KafkaAction.DESCRIBE
 

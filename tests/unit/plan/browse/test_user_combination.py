@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from sluice.plan.browse.user_acls import KafkaRight, UserAcls
 from sluice.plan.browse.user_combination import MOST_USERS, combine_users
-from sluice.plan.browse.user_rights import KafkaRight, UserAcls
 from tests.simulation.kafka.security import Acl, SecurityActs
 
 NAMES = ("a", "ab", "abc", "abx", "ax", "b", "bx", "c", "x")

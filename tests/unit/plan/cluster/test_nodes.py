@@ -21,8 +21,7 @@ from sluice.plan.cluster.addresses import (
     listener_addresses,
 )
 from sluice.plan.cluster.broker_config import config_problem
-from sluice.plan.cluster.kafka_version import first_version, target_version
-from sluice.plan.cluster.nodes import (
+from sluice.plan.cluster.desired_kafka_nodes import (
     ROLLED_BACK_UPGRADE,
     LeftoverNode,
     long_names_problem,
@@ -30,6 +29,7 @@ from sluice.plan.cluster.nodes import (
     plan_nodes,
     without_new_nodes,
 )
+from sluice.plan.cluster.kafka_version import first_version, target_version
 from sluice.versions import DEFAULT_KAFKA_VERSION
 
 POOL = NodePool(name="n", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))

@@ -10,9 +10,9 @@ from sluice.api.cluster import NodePool, Role, Storage
 from sluice.api.listener import Listener
 from sluice.api.reasons import Reason
 from sluice.manifests.node import Node
-from sluice.manifests.routes import tls_routes
+from sluice.manifests.tls_routes import tls_routes
 from sluice.plan.cluster.addresses import listener_addresses
-from sluice.plan.cluster.routes import Gateway, gateways_of, route_problems, unserved_listeners
+from sluice.plan.cluster.tls_route_status import Gateway, gateways_of, route_problems, unserved_listeners
 
 POOL = NodePool(name="n", roles=[Role.BROKER], replicas=2, storage=Storage(size="1Gi"))
 BROKERS = [Node("demo", "here", POOL, number) for number in range(2)]

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from sluice.plan.erasure.copies import MOST_COPIES, ClusterTopic, CopyingReplay, trace_copies, truncate_copies
+from sluice.plan.erasure.key_copy_locations import (
+    MOST_COPIES,
+    ClusterTopic,
+    CopyingReplay,
+    trace_copies,
+    truncate_copies,
+)
 
 HERE = ClusterTopic("kafka/main", "customers")
 

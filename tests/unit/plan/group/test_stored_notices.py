@@ -1,6 +1,6 @@
 """Notices that a later release has written, before its upgrade was rolled back."""
 
-from sluice.plan.group.notices import stored_notices
+from sluice.plan.group.offset_notices import stored_notices
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.text import describe_partitions
 

@@ -13,10 +13,10 @@ from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.inventory import GroupFacts, Inventory, QuotaFacts, TopicFacts
 from sluice.plan.kafka_types import AclBinding, ConfigValue, PartitionDescription, TopicDescription
 from sluice.plan.topic.changes import ObservedTopic, plan_topic
-from sluice.plan.user.changes import acl_changes, desired_acls, quota_changes
+from sluice.plan.user.acl_and_quota_changes import acl_changes, desired_acls, quota_changes
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, login_acl
-from sluice.plan.user.own_password import RevokedPassword
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl
+from sluice.plan.user.user_provided_password import RevokedPassword
 
 
 def made(present: list[Mapping[str, Any]] | None = None, **found: Any) -> Conversion:

@@ -10,7 +10,7 @@ from sluice.plan.erasure.compaction_settings import DIRTY_RATIO, LOWERED, MAX_LA
 from sluice.plan.importing.conversion import Conversion
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.inventory import Inventory, TopicFacts, with_own_settings
-from sluice.plan.settings.overrides import Overrides
+from sluice.plan.settings.temporary_topic_overrides import Overrides
 from sluice.plan.window.write_block_and_settings import deny_write_acl
 
 Body = dict[str, Any]

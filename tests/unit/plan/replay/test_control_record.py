@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from sluice.api.replay_pace import Pace
-from sluice.plan.replay.control import (
+from sluice.plan.replay.suspend_resume_cancel import (
     REMEMBERED,
     STEERED_BY,
     ControlAct,

@@ -9,7 +9,7 @@ import pytest
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.api.replay_progress import ReplayProgress
 from sluice.plan.replay.planning.range_and_target_warnings import NOTHING
-from sluice.plan.replay.reports import describe_outcome
+from sluice.plan.replay.status_messages import describe_outcome
 
 WARNED = "the replay completed with warnings: "
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.plan.replay.planning.target import explain_reordering
-from sluice.plan.replay.reports import describe_refused_replay
+from sluice.plan.replay.status_messages import describe_refused_replay
 
 
 def test_who_has_stopped_the_writers_is_told_to_delete_the_replay_too() -> None:

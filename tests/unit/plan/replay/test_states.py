@@ -8,7 +8,7 @@ import pytest
 
 from sluice.api.objects import ReplayJob, parse
 from sluice.journal.ledger import LedgerState
-from sluice.plan.replay.states import ReplayAction, ReplayState, ReplayWish, next_action, state_of, wish_of
+from sluice.plan.replay.state_machine import ReplayAction, ReplayState, ReplayWish, next_action, state_of, wish_of
 
 IN_OBJECT = {ReplayState.OPEN, ReplayState.ENDED}
 ALL = list(product(ReplayState, ReplayWish))

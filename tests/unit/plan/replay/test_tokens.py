@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sluice.api.replay import ReplayControl, Wanted
-from sluice.plan.replay.control import (
+from sluice.plan.replay.suspend_resume_cancel import (
     REMEMBERED,
     STEERING,
     ControlAct,

@@ -9,7 +9,7 @@ import pytest
 from sluice.api.cluster import NodeStatus
 from sluice.api.failover import Failover
 from sluice.api.placement import NewBrokers, Rebalance, Transfer
-from sluice.plan.replicas.broker_transfers import (
+from sluice.plan.replicas.broker_removal_and_transfers import (
     LeavingBroker,
     RemovalStep,
     away_since,

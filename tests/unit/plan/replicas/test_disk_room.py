@@ -20,8 +20,8 @@ from sluice.plan.kafka_types import (
 )
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.disk_limit import DiskSizes, measure_disks, place_where_room
-from sluice.plan.replicas.moves import PlacedPartition, PlacementBrokers, plan_moves
-from sluice.plan.replicas.reassignment import ObservedReplicas, plan_reassignment
+from sluice.plan.replicas.move_selection import PlacedPartition, PlacementBrokers, plan_moves
+from sluice.plan.replicas.reassignment_steps import ObservedReplicas, plan_reassignment
 
 GIB = 2**30
 SIZE = 1000 * GIB

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replicas.moves import PlacedPartition, PlacementBrokers, ReplicaMoves, plan_moves
+from sluice.plan.replicas.move_selection import PlacedPartition, PlacementBrokers, ReplicaMoves, plan_moves
 
 MANY = 10_000
 

@@ -14,8 +14,8 @@ from sluice.api.reasons import Reason
 from sluice.plan.kafka_types import PartitionDescription, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.move_limits import SMALL_PER_BROKER
-from sluice.plan.replicas.moves import PlacementBrokers, Placements
-from sluice.plan.replicas.reassignment import ObservedReplicas, ReassignmentStep, plan_reassignment
+from sluice.plan.replicas.move_selection import PlacementBrokers, Placements
+from sluice.plan.replicas.reassignment_steps import ObservedReplicas, ReassignmentStep, plan_reassignment
 
 RATE = 1000
 

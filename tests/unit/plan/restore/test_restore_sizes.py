@@ -10,10 +10,10 @@ from sluice.plan.archive.commits import TopicAtPoint
 from sluice.plan.kafka_types import LogDir, TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.plan.replay.progress import CommittedPosition
+from sluice.plan.restore.disk_space_check import find_room_wait, judge_room
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.restore.reports import add_sample, describe_sizes, report_progress
-from sluice.plan.restore.room import find_room_wait, judge_room
 from sluice.plan.restore.sizes import ArchivedBytes, expect_sizes
+from sluice.plan.restore.status_messages import add_sample, describe_sizes, report_progress
 
 GI = 2**30
 TIERED = {"remote.storage.enable": "true"}

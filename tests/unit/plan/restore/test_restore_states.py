@@ -8,7 +8,7 @@ from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.restore.states import (
+from sluice.plan.restore.state_machine import (
     RestoreAction,
     RestoreState,
     RestoreWish,

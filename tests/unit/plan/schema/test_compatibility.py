@@ -15,7 +15,7 @@ from sluice.api.topic import TopicStatus
 from sluice.plan.schema.compatibility import check_schema_change, describe_declared
 from sluice.plan.schema.subjects import apply_options, is_tighter, list_direct_imports
 from sluice.schema.schema import compile_schema
-from sluice.schema.texts import SchemaText, SchemaVersion
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
 from tests.unit.schema.orders import ID, MONEY, NOTE, PRICE, make_money, make_order
 
 SHOP = {"name": "shop", "type": "string"}

@@ -3,7 +3,7 @@
 import pytest
 
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import leave_out_new_rights
+from sluice.plan.user.acl_and_quota_changes import leave_out_new_rights
 
 
 def allow(name, operation="Read", host="*", resource="Topic"):

@@ -6,7 +6,7 @@ from typing import Any
 
 from sluice.api.user import UserSpec
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import ObservedUser, acl_changes, desired_acls, quota_changes
+from sluice.plan.user.acl_and_quota_changes import ObservedUser, acl_changes, desired_acls, quota_changes
 from sluice.plan.user.scram import scram_mechanisms
 
 

@@ -7,8 +7,8 @@ from datetime import UTC, datetime, timedelta
 from sluice.api.keys import MOST_CLIENTS, FormerLogin, UserKeys
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.times import format_time
-from sluice.plan.user.former_logins import LoginVerdict, assess_former_login
 from sluice.plan.user.login_names import LoginUse, uses_in
+from sluice.plan.user.old_login_removal import LoginVerdict, assess_former_login
 
 NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
 MINUTE = timedelta(minutes=1)

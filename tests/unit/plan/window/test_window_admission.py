@@ -9,10 +9,10 @@ import pytest
 
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
 from sluice.api.objects import parse
-from sluice.handlers.topics import record_restorer
+from sluice.handlers.topic_requester_recording import record_restorer
 from sluice.plan.admission import ClusterView, list_refusals
 from sluice.plan.window.admission import warn_of_long_windows
-from sluice.plan.window.floors import add_duration
+from sluice.plan.window.minimum_retention import add_duration
 
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
 REF = {"name": "demo", "namespace": "kafka"}

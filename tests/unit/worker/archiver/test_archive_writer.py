@@ -16,11 +16,11 @@ from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
 from sluice.kafka.record_errors import DeniedError, FencedError, RefusedError
 from sluice.plan.archive.commits import RESTORE_POINTS, ArchivePosition, Gap, GapCause, PartitionId
-from sluice.plan.archive.following import WRITER_NOTICE
 from sluice.plan.archive.health import describe_stuck
+from sluice.plan.archive.writer_full_copy_decisions import WRITER_NOTICE
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.user.login_names import revocation_acl
-from sluice.worker.archiver import committer
+from sluice.worker.archiver import pack_upload_and_fencing
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import KafkaAccess
@@ -538,8 +538,8 @@ async def test_a_base_gets_one_fetch_in_five_beside_a_backlog(bench, monkeypatch
     await asyncio.sleep(45)
     for _ in range(40):
         kafka.produce("orders", 0, "new")
-    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
-    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop.CHUNK_BYTES", 100)
 
     def note_offset(call):
         if call.api == "Fetch":
@@ -570,8 +570,8 @@ async def test_at_midnight_it_waits_for_the_new_days_key(bench):
 @story
 async def test_a_writer_that_is_always_behind_completes_points_and_serves_every_topic(bench, monkeypatch):
     kafka = bench.kafka
-    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
-    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop.CHUNK_BYTES", 100)
     kafka.create_topic("quiet", placements=[kafka.topics["orders"].partitions[0].replicas])
     kafka.reassign("orders", 1, kafka.topics["orders"].partitions[0].replicas)
     for _ in range(30):
@@ -709,8 +709,8 @@ async def test_points_go_on_and_have_all_keys_while_a_busy_compacted_topic_is_co
         kafka.produce("orders", 0, (key, "1"))
     bench.start(keep_seconds=200)
     await bench.until(lambda: bench.archive.head.positions.get(bench.place(), ArchivePosition(0, 0)).base_mark)
-    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
-    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop.CHUNK_BYTES", 100)
     kafka.latency, transactions = lambda: 0.2, []
 
     def write_and_clean():
@@ -763,7 +763,7 @@ async def test_uploads_are_few_at_once_and_committed_in_the_order_of_their_offse
             await asyncio.sleep(3 - len(most) % 3)
             running.remove(name)
 
-    monkeypatch.setattr(committer, "PACK_BYTES", 1)
+    monkeypatch.setattr(pack_upload_and_fencing, "PACK_BYTES", 1)
     bench.kafka.rolls_every_batch = False
     for number in range(12):
         bench.kafka.produce("orders", 0, f"{number}")

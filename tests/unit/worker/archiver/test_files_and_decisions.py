@@ -7,12 +7,12 @@ import sys
 import pytest
 
 from sluice.plan.archive.commits import KeyId
-from sluice.plan.archive.following import choose_keys, select_recorded_acls
+from sluice.plan.archive.writer_full_copy_decisions import choose_keys, select_recorded_acls
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, login_acl, revocation_acl
-from sluice.plan.user.own_password import RevokedPassword
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl
+from sluice.plan.user.user_provided_password import RevokedPassword
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.errors import AlteredPlanError, BadPlanError

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from sluice.plan.archive.commits import PartitionId, RestorePoint, TopicAtPoint
-from sluice.worker.archiver.point_history import PointHistory
+from sluice.worker.archiver.open_transaction_restore_points import PointHistory
 from tests.support.archive_writer import begin_timeline
 from tests.unit.worker.archiver.test_archive_writer import story
 
@@ -105,8 +105,8 @@ async def select_large_topic(bench, monkeypatch, config=None):
         bench.kafka.produce("large", 0, (f"{number}", "1"))
     bench.kafka.clean()
     bench.kafka.commit("reader", {("large", 0): 7})
-    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
-    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop.CHUNK_BYTES", 100)
     bench.kafka.latency = lambda: 0.3
     bench.start()
     await bench.await_point()

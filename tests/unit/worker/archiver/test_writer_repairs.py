@@ -58,8 +58,8 @@ async def test_a_compacted_partition_is_copied_from_its_start_so_that_no_deleted
 @story
 async def test_a_long_repair_delays_neither_points_nor_the_rounds_of_bases(bench, monkeypatch):
     await archive_records(bench, 200, keep_seconds=100)
-    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
-    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop.CHUNK_BYTES", 100)
     bench.kafka.latency = lambda: 0.3
     ask_for(bench, Repair(20, 200, 2))
     await bench.until(lambda: any(chunk.base for chunk in bench.archive.head.chunks))
@@ -83,8 +83,8 @@ async def test_a_topic_counts_as_compacted_for_good_once_it_has_been(bench):
 async def test_a_repair_of_a_compacted_partition_goes_on_after_each_renewal_of_the_certificate(bench, monkeypatch):
     bench.kafka.set_config("orders", {"cleanup.policy": "compact"})
     await archive_records(bench, 200)
-    monkeypatch.setattr("sluice.worker.archiver.session._FETCH_BYTES", 100)
-    monkeypatch.setattr("sluice.worker.archiver.session.CHUNK_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop._FETCH_BYTES", 100)
+    monkeypatch.setattr("sluice.worker.archiver.fetch_and_commit_loop.CHUNK_BYTES", 100)
     monkeypatch.setattr("sluice.worker.archiver.process.await_renewal", lambda _: asyncio.sleep(45))
     bench.kafka.latency = lambda: 0.3
     await bench.kill()

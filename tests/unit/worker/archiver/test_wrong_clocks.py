@@ -5,7 +5,7 @@ import time
 import pytest
 
 from sluice.plan.archive.commits import WRITER_CLOCK
-from sluice.plan.archive.following import format_key_day
+from sluice.plan.archive.writer_full_copy_decisions import format_key_day
 from sluice.worker.archiver import clock
 from tests.unit.worker.archiver.test_archive_writer import story
 

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from sluice.kafka.records.batch import DELETE_HORIZON, assemble_batch, max_timestamp, split_batches
 from sluice.kafka.records.records import content_of, read_records, varint
 from sluice.plan.replay.position.offset_metadata import Counts, event_time_of
-from sluice.worker.pace.original_rhythm import EventClock, Rhythm
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.pace.original_timing import EventClock, Rhythm
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from tests.unit.kafka.records.test_batches import change
 from tests.unit.worker.selection.test_fetched_batches import batch
 

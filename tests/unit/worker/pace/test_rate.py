@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.worker.pace.ceiling import Ceiling
 from sluice.worker.pace.pauses import LagRule
 from sluice.worker.pace.rate import RateLimit, Rates
+from sluice.worker.pace.records_and_bytes_limiter import Ceiling
 
 TRANSACTIONS = st.lists(
     st.tuples(st.floats(0.01, 0.5), st.sampled_from([0, 0.1, 0.5, 20]), st.floats(0, 1)), min_size=1, max_size=30

@@ -13,7 +13,7 @@ from sluice.kafka.record_errors import RefusedError
 from sluice.kafka.records.compression import NONE, ZSTD
 from sluice.schema.schema import Schema, VersionMapping
 from sluice.worker.errors import InvalidRecordError
-from sluice.worker.selection import conversion
+from sluice.worker.selection import schema_conversion
 from sluice.worker.selection.record_rules import DeadLetterTopic, RecordRules, ValueRule
 from sluice.worker.selection.selected_batches import OutputBatch
 from tests.unit.worker.selection.test_opened_batches import Laid, log_bytes, pieces_of, rows_of
@@ -144,7 +144,7 @@ def test_a_migrated_protobuf_value_gets_the_indexes_of_its_message_even_if_it_is
 
 
 def test_values_that_outgrow_the_memory_are_converted_in_parts_or_refused(monkeypatch):
-    monkeypatch.setattr(conversion, "_MOST_GROWTH", 100)
+    monkeypatch.setattr(schema_conversion, "_MOST_GROWTH", 100)
     row, mapping = (None, in_front(1) + b"\0\0", [], 0), map_id(1, 12, "Expression", cel="value")
     rules = RecordRules(read_by=SOURCE, read_there=TARGET, mappings=(mapping,))
     assert len(rows_of(pieces_of(log_bytes([Laid([row] * 2, NONE)] * 8), rules))) == 16

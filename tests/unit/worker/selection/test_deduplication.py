@@ -16,8 +16,8 @@ from sluice.plan.replay.position.offset_metadata import Counts, producers_of
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.deduplication import Deduplicator
-from sluice.worker.selection.fetched_batches import PartitionSelection
-from sluice.worker.selection.key_table import LOWEST, EntryBudget, KeyTable, OffsetSet
+from sluice.worker.selection.deduplication_hash_table import LOWEST, EntryBudget, KeyTable, OffsetSet
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import BytesMatch, ExpressionRule, HeaderRule, RecordRules, ValueRule
 from tests.unit.kafka.records.test_batches import CODECS, Row, built
 from tests.unit.worker.selection.test_opened_batches import Laid, changed, log_bytes, rows_of, taken

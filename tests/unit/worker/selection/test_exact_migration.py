@@ -7,9 +7,9 @@ from decimal import Decimal
 
 import pytest
 
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.schema import Schema, VersionMapping, compile_schema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 from sluice.worker.errors import InvalidRecordError
 from tests.unit.worker.selection.test_conversion import convert
 from tests.unit.worker.selection.test_opened_batches import rows_of

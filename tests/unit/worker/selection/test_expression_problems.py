@@ -14,8 +14,8 @@ from sluice.plan.replay.position.expression_problems import ProblemCount, descri
 from sluice.plan.replay.position.offset_metadata import Counts, invalid_sample, pause_of
 from sluice.plan.replay.position.pause import WorkerPause
 from sluice.schema.schema import Schema
-from sluice.worker.pace.ceiling import Ceiling
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.pace.records_and_bytes_limiter import Ceiling
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import ExpressionRule, RecordRules
 from tests.unit.worker.selection.test_opened_batches import Laid, log_bytes, pieces_of
 from tests.unit.worker.selection.values import encode, in_front, order, with_versions

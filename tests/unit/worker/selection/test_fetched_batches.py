@@ -19,7 +19,7 @@ from sluice.kafka.records.batch import (
 )
 from sluice.kafka.records.compression import CODEC_NAMES, ZSTD, compress
 from sluice.kafka.records.records import Record, content_of, key_and_value, read_records, write_batch
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.selected_batches import OutputBatch
 from tests.unit.kafka.records.test_batches import change
 

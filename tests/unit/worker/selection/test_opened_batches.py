@@ -20,7 +20,7 @@ from sluice.kafka.records.compression import LZ4, NONE, ZSTD, decompress
 from sluice.kafka.records.key_hashes import hash_keys
 from sluice.kafka.records.producer_header import seal_batch
 from sluice.kafka.records.records import read_records
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, HeaderRule, RecordRules
 from sluice.worker.selection.selected_batches import OutputBatch
 from tests.unit.kafka.records.test_batches import CODECS, Row, built, change, only, read_by_others

@@ -6,12 +6,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.kafka.records.compression import ZSTD
-from sluice.plan.key_placement import KeyPlacement
+from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.worker.pace.ceiling import Ceiling
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.pace.records_and_bytes_limiter import Ceiling
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, DeadLetterTopic, RecordRules, ValueRule
-from sluice.worker.selection.routing import KeyRouting
+from sluice.worker.selection.target_partition_choice import KeyRouting
 from tests.unit.worker.selection.test_opened_batches import LIMIT, Laid, log_bytes
 from tests.unit.worker.selection.test_routing import letters, rows_by_destination, told
 from tests.unit.worker.selection.test_schema_validation import SCHEMA, logs

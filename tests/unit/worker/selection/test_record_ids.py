@@ -10,8 +10,8 @@ import pytest
 
 from sluice.schema.schema import Schema
 from sluice.worker.selection.deduplication import Deduplicator
-from sluice.worker.selection.fetched_batches import PartitionSelection
-from sluice.worker.selection.key_table import EntryBudget
+from sluice.worker.selection.deduplication_hash_table import EntryBudget
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import RecordRules
 from tests.unit.kafka.records.test_batches import Row
 from tests.unit.worker.selection.test_deduplication import learn, selection

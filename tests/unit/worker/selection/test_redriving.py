@@ -13,19 +13,19 @@ from kafka.partitioner.default import murmur2
 
 from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.kafka.records.batch import split_batches
+from sluice.kafka.records.column_row_conversion import read_row
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.headers import prefix_length, read_headers
 from sluice.kafka.records.key_partition import find_partition
 from sluice.kafka.records.records import Record, content_of, varint, write_batch
-from sluice.kafka.records.rows import read_row
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.key_placement import KeyPlacement
+from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
 from sluice.schema.schema import Schema
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, failure_header_prefixes, read_origin
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import (
     NO_RULES,
     BytesMatch,
@@ -37,7 +37,7 @@ from sluice.worker.selection.record_rules import (
     RedriveRules,
     ValueRule,
 )
-from sluice.worker.selection.redriving import RedriveRouting
+from sluice.worker.selection.redrive_routing import RedriveRouting
 from sluice.worker.selection.selected_batches import OutputBatch
 from sluice.worker.shard import Shard, choose_routing
 from tests.unit.engine.topic.keyed_logs import HASHES

@@ -10,14 +10,14 @@ from hypothesis import strategies as st
 from kafka.partitioner.default import murmur2
 
 from sluice.kafka.replay_positions import Position
-from sluice.plan.key_placement import KeyPlacement
+from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment, KafkaAccess, Partitioning, Slice, TopicRoute
 from sluice.worker.selection.deduplication import Deduplicator
-from sluice.worker.selection.fetched_batches import PartitionSelection
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, DeadLetterTopic, RecordRules, ValueRule
-from sluice.worker.selection.routing import KeyRouting
 from sluice.worker.selection.selected_batches import OutputBatch
+from sluice.worker.selection.target_partition_choice import KeyRouting
 from sluice.worker.shard import Shard, choose_routing
 from tests.unit.kafka.records.test_batches import Row
 from tests.unit.worker.copying import register_destinations

@@ -9,7 +9,7 @@ import pytest
 
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
-from sluice.schema.compiled import MisfitError
+from sluice.schema.format_interface import MisfitError
 from sluice.schema.framing import Frame, read_frame
 from sluice.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError

@@ -12,8 +12,8 @@ from fastavro import schemaless_writer
 from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
 from sluice.schema.schema import Schema
-from sluice.schema.texts import SchemaText, SchemaVersion
-from sluice.worker.selection.value_versions import compile_versions
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
+from sluice.worker.selection.decode_by_schema_version import compile_versions
 from tests.unit.kafka.records.test_batches import built, only
 
 HEADER = "__value_schema_id"

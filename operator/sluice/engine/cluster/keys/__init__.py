@@ -1,1 +1,1 @@
-"""Certificates and CAs of a cluster with ``spec.keys``. The entry point is `node_keys`."""
+"""Certificates and CAs of a cluster with ``spec.keys``. The entry point is `node_certificate_modes`."""

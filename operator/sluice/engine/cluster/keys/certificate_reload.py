@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.keys.listener_files import BrokerSecret, ListenerFiles
+from sluice.engine.cluster.keys.broker_certificate_secrets import BrokerSecret, ListenerFiles
 from sluice.engine.cluster.step_values import KeysView
 from sluice.manifests import labels, names
 from sluice.plan.problem import Problem

@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 
 from sluice.api.certificates import KeysStatus
+from sluice.engine.cluster.keys.broker_certificate_secrets import ListenerFiles
 from sluice.engine.cluster.keys.certificate_reload import read_unloaded_since
-from sluice.engine.cluster.keys.listener_files import ListenerFiles
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki

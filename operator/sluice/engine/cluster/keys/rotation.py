@@ -23,13 +23,13 @@ from sluice.engine.cluster.keys.authority import (
     life_of,
     unusable_ca_error,
 )
+from sluice.engine.cluster.keys.broker_certificate_secrets import BrokerSecret, ListenerFiles, WantedFiles
 from sluice.engine.cluster.keys.certificate_reload import describe_loading_brokers, files_view
 from sluice.engine.cluster.keys.client_trust import listeners_roots
 from sluice.engine.cluster.keys.company_pki import CompanyAuthorities, ListenerCertificates, PresentedCertificates
+from sluice.engine.cluster.keys.controller_quorum_ca import QuorumKeys
 from sluice.engine.cluster.keys.expiry_metrics import export_key_expiry
-from sluice.engine.cluster.keys.listener_files import BrokerSecret, ListenerFiles, WantedFiles
 from sluice.engine.cluster.keys.listeners_ca import ListenersAuthority
-from sluice.engine.cluster.keys.quorum import QuorumKeys
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import KeysView
 from sluice.engine.runtime.errors import ClusterNotReadyError, UserError

@@ -6,11 +6,11 @@ import asyncio
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.keys.listener_files import BrokerSecret, ShakeHands, read_listener_files
+from sluice.engine.cluster.keys.broker_certificate_secrets import BrokerSecret, ShakeHands, read_listener_files
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube.provided_pem import issuers_of
 from sluice.manifests import names
-from sluice.plan.cluster.kafka_pod import is_serving
+from sluice.plan.cluster.kafka_container_status import is_serving
 from sluice.plan.problem import Problem
 from sluice.plan.text import name_items
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin

@@ -16,7 +16,7 @@ from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.controllers import observe_departure
 from sluice.engine.cluster.eviction_lock import block_evictions
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, ReplicaProgress
 from sluice.engine.runtime import conditions
@@ -27,7 +27,7 @@ from sluice.engine.topic.replication_factor import change_replica_counts, eligib
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
-from sluice.manifests import labels, names, placement_records
+from sluice.manifests import labels, lost_broker_replica_records, names
 from sluice.manifests.metadata import Body
 from sluice.plan.cluster.controllers import LeavingControllers
 from sluice.plan.cluster.internal_topic_replicas import (
@@ -39,11 +39,11 @@ from sluice.plan.cluster.internal_topic_replicas import (
     wanted_copies,
 )
 from sluice.plan.kafka_types import Broker, TopicPartition
-from sluice.plan.replicas import broker_transfers, throttles
-from sluice.plan.replicas.broker_transfers import LeavingBroker, RemovalStep, next_removal_step
+from sluice.plan.replicas import broker_removal_and_transfers, throttles
+from sluice.plan.replicas.broker_removal_and_transfers import LeavingBroker, RemovalStep, next_removal_step
 from sluice.plan.replicas.disk_limit import limit_percent, measure_disks
-from sluice.plan.replicas.moves import PlacementBrokers, Placements
-from sluice.plan.replicas.reassignment import ObservedReplicas, ReassignmentStep, plan_reassignment
+from sluice.plan.replicas.move_selection import PlacementBrokers, Placements
+from sluice.plan.replicas.reassignment_steps import ObservedReplicas, ReassignmentStep, plan_reassignment
 from sluice.plan.text import join_some, name_items
 
 _LOG = logging.getLogger(__name__)
@@ -72,8 +72,8 @@ def wanted_transfers(
 ) -> dict[int, Transfer]:
     """Decide which brokers are drained, replaced, filled or balanced, from status, spec and rebalance annotation."""
     before, token = cluster.status.nodes, cluster.annotations.get(REBALANCE_ANNOTATION) or None
-    balance = broker_transfers.needs_rebalance(before, token, cluster.status.rebalance)
-    return broker_transfers.plan_transfers(
+    balance = broker_removal_and_transfers.needs_rebalance(before, token, cluster.status.rebalance)
+    return broker_removal_and_transfers.plan_transfers(
         before, staying, leaving, read_placements(objects), cluster.spec.rebalance, balance=balance
     )
 
@@ -218,7 +218,7 @@ class ReplicaMover:
         """Apply a step's actions in order. If the operator dies in between, the next plan has the rest."""
         for broker, record in step.records.items():
             await objects.ensure(
-                placement_records.placements_record(
+                lost_broker_replica_records.placements_record(
                     cluster.name, cluster.namespace, broker, _by_topic(record), cluster.owner_reference()
                 )
             )
@@ -264,11 +264,11 @@ def read_placements(objects: ClusterObjects) -> dict[int, Placements]:
     return {
         broker: {
             TopicPartition(topic, number): replicas
-            for topic, partitions in placement_records.recorded_placements(body).items()
+            for topic, partitions in lost_broker_replica_records.recorded_placements(body).items()
             for number, replicas in partitions.items()
         }
         for body in objects.all("ConfigMap")
-        if (broker := placement_records.recorded_broker(body)) is not None
+        if (broker := lost_broker_replica_records.recorded_broker(body)) is not None
     }
 
 

@@ -30,12 +30,12 @@ from sluice.plan.cluster.failover.termination_message import (
     infrastructure_failure_time,
     last_termination,
 )
-from sluice.plan.cluster.kafka_pod import kafka_status, serving_since
+from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
 from sluice.plan.cluster.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
-from sluice.plan.cluster.upgrade import assignments, steps
-from sluice.plan.cluster.upgrade.assignments import NodeRevisions, RevisionAssignment
-from sluice.plan.cluster.upgrade.obstacles import Obstacle, find_obstacle, list_possible_obstacles
+from sluice.plan.cluster.upgrade import node_revisions, steps
+from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment
+from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle, find_obstacle, list_possible_obstacles
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import ObservedUpgrade, RecordUpgrade
 from sluice.plan.maintenance_windows import RestartPermission, maintenance_permission
@@ -60,7 +60,7 @@ async def decide_upgrade_step(
         measured = partial(probing.results_since, cluster.key)
         if back := find_cold_brokers(view.members, probing.warmed_at(cluster.key), now):
             probing.warm_up(cluster.key, back)
-    may_begin = view.stale and not assignments.is_upgrading(view.upgrade)
+    may_begin = view.stale and not node_revisions.is_upgrading(view.upgrade)
     upgrade = ObservedUpgrade(
         target=view.target,
         members=view.members,
@@ -138,7 +138,7 @@ def view_revisions(
         id_: found for id_, body in present.items() if not complete and (found := revision.previous_revision(body))
     }
     compared = {id_: _compare_revisions(body, previous.get(id_), targets[id_]) for id_, body in present.items()}
-    assigned = assignments.assign_revisions(compared, record, target)
+    assigned = node_revisions.assign_revisions(compared, record, target)
     bodies = {node.id: targets[node.id] for node in nodes if node.id in targets}
     for node in nodes:
         if node.id not in assigned:
@@ -153,7 +153,7 @@ def view_revisions(
             bodies[node.id] = _build(
                 objects, assigned[node.id], targets[node.id], present[node.id], previous.get(node.id), now
             )
-    is_going_back = assignments.needs_rollback(record, target) or (
+    is_going_back = node_revisions.needs_rollback(record, target) or (
         record is not None and record.phase is UpgradePhase.ROLLING_BACK
     )
     members = []

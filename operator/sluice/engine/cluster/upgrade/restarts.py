@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from sluice.api.containers import OWN_CONTAINER
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import ObservedCluster
@@ -20,12 +20,12 @@ from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import container_of
 from sluice.manifests.statefulset import files_of, revision_of
-from sluice.plan.cluster.changed_pods import is_same_image
+from sluice.plan.cluster.external_pod_mutations import is_same_image
 from sluice.plan.cluster.failover.termination_message import (
     termination_message,
 )
 from sluice.plan.cluster.internal_topic_replicas import MIN_ISR
-from sluice.plan.cluster.kafka_pod import kafka_status, serving_since
+from sluice.plan.cluster.kafka_container_status import kafka_status, serving_since
 from sluice.plan.cluster.pod_health import pod_health, unready_since
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, PartitionState, RestartNode
 from sluice.plan.cluster.settings_in_effect import find_min_isr

@@ -27,7 +27,7 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.ledger import KnownReplay, Ledger, LedgerEntry, LedgerState, UnreadableEntry
-from sluice.journal.positions import hand_over_positions, read_positions
+from sluice.journal.replay_positions import hand_over_positions, read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import ledger_key, run_name
@@ -56,9 +56,9 @@ from sluice.plan.replay.planning.frozen_plan import PlanResult, topic_plans
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import starts_at_waiting
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
+from sluice.plan.replay.planning.redrive_start_offsets import WaitingStart
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.replay.planning.topics import written_topics
-from sluice.plan.replay.planning.waiting_start import WaitingStart
 from sluice.plan.replay.position.offset_metadata import NOTHING
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.replay.recreated_topics import (

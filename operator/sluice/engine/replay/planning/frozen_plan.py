@@ -12,10 +12,10 @@ from sluice.api.replay import Ordering
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.archive import explain_large_scan, find_archived_source, require_same_log
 from sluice.engine.replay.clusters import ReplayClusters
+from sluice.engine.replay.planning.active_producers import has_new_writes
 from sluice.engine.replay.planning.changed_spec import add_waiting_start, subtract_earlier_copies, take_over_ranges
 from sluice.engine.replay.planning.delivery import find_declared_delivery
 from sluice.engine.replay.planning.expression_checks import warn_of_expressions
-from sluice.engine.replay.planning.live_writers import has_new_writes
 from sluice.engine.replay.planning.observation import add_archive_with_deleted, known_snapshots, observe_replay
 from sluice.engine.replay.planning.residency import boundary_of
 from sluice.engine.replay.planning.restored_topics import (
@@ -30,6 +30,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.replays_and_groups import list_groups_with_backpressure
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.plan.backpressure.replays import warn_of_backpressure
+from sluice.plan.replay.planning.active_producers import LIVE_WITHIN
 from sluice.plan.replay.planning.changed_spec import AlreadyCopied
 from sluice.plan.replay.planning.frozen_plan import (
     PlanResult,
@@ -38,7 +39,6 @@ from sluice.plan.replay.planning.frozen_plan import (
     present_warnings,
     with_schemas_of,
 )
-from sluice.plan.replay.planning.live_writers import LIVE_WITHIN
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting
 from sluice.plan.replay.planning.target import destination_cluster

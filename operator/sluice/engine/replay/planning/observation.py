@@ -14,8 +14,8 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.engine.replay.archive import OpenedSource
 from sluice.engine.replay.clusters import ReplayClusters
+from sluice.engine.replay.planning.active_producers import live_writers
 from sluice.engine.replay.planning.archived_log import ArchivedLog
-from sluice.engine.replay.planning.live_writers import live_writers
 from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
@@ -46,7 +46,7 @@ from sluice.plan.replay.planning.range_and_target_warnings import find_deleted_r
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
-from sluice.plan.settings.overrides import OwnSettings
+from sluice.plan.settings.temporary_topic_overrides import OwnSettings
 
 _TOPIC_RETRY: Final = 5.0
 

@@ -17,18 +17,20 @@ from sluice.plan.replay.planning.frozen_plan import PlanResult
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
 from sluice.plan.replay.recreated_topics import skips_by_provenance
-from sluice.plan.restore import former_offsets
+from sluice.plan.restore import replays_with_old_offsets
 from sluice.plan.restored_topics import RestoredTopics
 
 
 async def refuse_former_offsets(context: Context, job: ReplayJob, observed: Sequence[PlanInput]) -> str | None:
     """The reason to refuse a range whose offsets were chosen before its topic was restored, or None."""
     parts = zip(job.spec.parts, observed, strict=True)
-    sources = [found.source for part, found in parts if former_offsets.has_offset_bound(part.source.range)]
+    sources = [found.source for part, found in parts if replays_with_old_offsets.has_offset_bound(part.source.range)]
     if not sources:
         return None
     restored = await context.restores.read(cluster_key(job.spec.cluster_ref, job.namespace))
-    return former_offsets.explain_former_offsets(job, {source.name: source.id for source in sources}, restored)
+    return replays_with_old_offsets.explain_former_offsets(
+        job, {source.name: source.id for source in sources}, restored
+    )
 
 
 async def add_former_pointers(context: Context, job: ReplayJob, observed: PlanInput, planned: PlanResult) -> PlanResult:
@@ -37,7 +39,7 @@ async def add_former_pointers(context: Context, job: ReplayJob, observed: PlanIn
         return planned
     restored = await context.restores.read(cluster_key(destination_cluster(job.spec), job.namespace))
     oldest = (observed.partitions[p.partition].oldest_ms for p in planned.plan.partitions if p.start < p.end)
-    plan, warnings = former_offsets.mark_former_pointers(planned.plan, oldest, restored)
+    plan, warnings = replays_with_old_offsets.mark_former_pointers(planned.plan, oldest, restored)
     return replace(planned, plan=plan.model_copy(update={"warnings": [*plan.warnings, *warnings]}))
 
 
@@ -61,10 +63,14 @@ async def check_earlier_copies(
                 continue
             copied = _list_restored_sources(known.entry.plan, planned.plan, restored)
             if names := sorted(sources[topic_id] for topic_id in copied & sources.keys()):
-                warning = former_offsets.describe_earlier_copy("/".join(known.entry.key.split("/")[:2]), names)
+                warning = replays_with_old_offsets.describe_earlier_copy(
+                    "/".join(known.entry.key.split("/")[:2]), names
+                )
                 is_own = is_same_run(ledger_key_of(job), known.entry.key)
                 if is_own or skips_by_provenance(job.spec):
-                    return PlanResult(None, former_offsets.refuse_after_earlier_copy(warning, is_same_run=is_own))
+                    return PlanResult(
+                        None, replays_with_old_offsets.refuse_after_earlier_copy(warning, is_same_run=is_own)
+                    )
     warnings = [*planned.plan.warnings, *filter(None, [warning])]
     return replace(planned, plan=planned.plan.model_copy(update={"warnings": warnings}))
 

@@ -23,17 +23,17 @@ from sluice.engine.runtime.bulk import cluster_key_of
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_topics_with_field, read_cluster
-from sluice.plan.replay.planning.conversion import map_versions, restore_mappings, warn_of_unconverted_values
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.redrive import origin_topics
+from sluice.plan.replay.planning.schema_conversion import map_versions, restore_mappings, warn_of_unconverted_values
 from sluice.plan.replay.planning.selection import reads_source_values, reads_target_values
 from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
 from sluice.plan.replay.planning.topics import split_by_source
 from sluice.plan.schema.compatibility import hash_text
 from sluice.plan.text import join_some
+from sluice.schema.record_schema_version_lookup import list_earlier_states
 from sluice.schema.schema import Schema, Schemas
-from sluice.schema.texts import SchemaText
-from sluice.schema.versions import list_earlier_states
+from sluice.schema.schema_text_and_versions import SchemaText
 
 _MOST_TRIES: Final = 10_000
 """Earlier states of schemas that are compared with a plan's hash."""

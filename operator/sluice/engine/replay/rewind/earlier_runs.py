@@ -15,7 +15,7 @@ from sluice.journal.audit_entries import AuditFact
 from sluice.journal.rewind_ledger import RewindEntries, RewindEntry, RewindLedger, RewindState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.replay.ledger_key import hash_rewind, run_name
-from sluice.plan.restore import former_offsets
+from sluice.plan.restore import replays_with_old_offsets
 
 
 async def read_own_entries(context: Context, admin: KafkaAdmin, ledger: RewindLedger, job: ReplayJob) -> RewindEntries:
@@ -59,18 +59,18 @@ async def explain_restored_rewind(
     restored = await context.restores.read(cluster_key(job.spec.cluster_ref, job.namespace))
     moved = {move.place.topic for move in entry.plan.moved}
     topic_ids = {name: topic_id for name, topic_id in entry.plan.topic_ids.items() if name in moved}
-    if not (names := former_offsets.list_restored(topic_ids, restored)):
+    if not (names := replays_with_old_offsets.list_restored(topic_ids, restored)):
         return None
     if entry.state is RewindState.COMPLETED:
         if wish is Wanted.UNDO:
-            return former_offsets.describe_impossible_undo(names)
-        return former_offsets.explain_lost_rewind(entry.at, names, restored)
+            return replays_with_old_offsets.describe_impossible_undo(names)
+        return replays_with_old_offsets.explain_lost_rewind(entry.at, names, restored)
     if entry.state is not RewindState.PLANNED or wish is not Wanted.RUN:
         return None
     # The mark that proves a commit is part of the group's offsets, and a restore doesn't keep it.
     facts = await AuditLog(admin, context.fence).read_run(f"{job.namespace}/{job.name}", run_name(entry.key))
     has_started = any(fact["fact"] == AuditFact.STARTED for fact in facts)
-    return former_offsets.describe_unfinished_rewind(names) if has_started else None
+    return replays_with_old_offsets.describe_unfinished_rewind(names) if has_started else None
 
 
 async def explain_former_goal(context: Context, job: ReplayJob, topic_ids: Mapping[str, str]) -> str | None:
@@ -78,4 +78,4 @@ async def explain_former_goal(context: Context, job: ReplayJob, topic_ids: Mappi
     if not job.spec.rewind.to.offset:
         return None
     restored = await context.restores.read(cluster_key(job.spec.cluster_ref, job.namespace))
-    return former_offsets.explain_former_offsets(job, topic_ids, restored)
+    return replays_with_old_offsets.explain_former_offsets(job, topic_ids, restored)

@@ -22,10 +22,10 @@ from sluice.engine.group.start_by_time import starts_by_time
 from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.replay.approval import check_approvals
 from sluice.engine.replay.audit import ReplayAudit
-from sluice.engine.replay.control import report_requests
 from sluice.engine.replay.identity import ledger_key_of
 from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.rewind.earlier_runs import explain_former_goal, explain_restored_rewind, read_own_entries
+from sluice.engine.replay.suspend_resume_cancel import report_requests
 from sluice.engine.runtime.archived_records import find_archive_with
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
@@ -43,13 +43,11 @@ from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.ownership import find_owners
-from sluice.plan.replay.control import ControlAct, apply_control_tokens, wanted_state
 from sluice.plan.replay.ledger_key import hash_rewind
 from sluice.plan.replay.planning.delivery import explain_missing_consent
 from sluice.plan.replay.planning.plan_input import milliseconds
-from sluice.plan.replay.reports import ReplayReport, report_failed, report_suspended
-from sluice.plan.replay.rewind import new_positions
-from sluice.plan.replay.rewind.new_positions import (
+from sluice.plan.replay.rewind import new_group_offsets
+from sluice.plan.replay.rewind.new_group_offsets import (
     PartitionBounds,
     RewindInput,
     RewindPlan,
@@ -61,7 +59,7 @@ from sluice.plan.replay.rewind.new_positions import (
     rewind_status,
     untouched_partitions,
 )
-from sluice.plan.replay.rewind.reports import (
+from sluice.plan.replay.rewind.status_messages import (
     BUSY_SECONDS,
     UNDOABLE,
     report_busy_group,
@@ -72,6 +70,8 @@ from sluice.plan.replay.rewind.reports import (
     report_undone,
     rewind_start_time,
 )
+from sluice.plan.replay.status_messages import ReplayReport, report_failed, report_suspended
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, apply_control_tokens, wanted_state
 from sluice.plan.times import format_time
 
 _PLANNED: Final = (ReplayPhase.PLANNED, ReplayPhase.AWAITING_APPROVAL)
@@ -217,13 +217,13 @@ class RewindSteps:
             return report_rewind_refused(job, snapshot.why)
         declared = list_declared_topics(self._context, job)
         observed = await observe_rewind(admin, rewind, found.positions, snapshot, declared, times=False)
-        if (why := new_positions.explain_refused_rewind(rewind, observed)) is not None:
+        if (why := new_group_offsets.explain_refused_rewind(rewind, observed)) is not None:
             return report_rewind_refused(
                 job, why + ("" if observed.positions else describe_mistaken_name(self._context, job))
             )
         who = describe_busy_group(observed.group, observed.members)
         if who is None and entry is not None and entry.plan is not None:
-            who = new_positions.explain_moving_group(entry.plan, observed.positions, now)
+            who = new_group_offsets.explain_moving_group(entry.plan, observed.positions, now)
         if who is not None and not job.spec.dry_run:
             return self._wait(job, who) or report_rewind_refused(job, f"{who}: {_STOP_THEM}")
         plan = _find_current_plan(entry, RewindState.PLANNED, observed)
@@ -231,9 +231,9 @@ class RewindSteps:
             if rewind.to.time is not None:
                 observed = await observe_rewind(admin, rewind, found.positions, snapshot, declared)
             cluster = cluster_key(job.spec.cluster_ref, job.namespace)
-            deleted = new_positions.find_deleted_records(rewind, observed)
+            deleted = new_group_offsets.find_deleted_records(rewind, observed)
             archive = await find_archive_with(self._context, cluster, observed.topics, deleted)
-            planned = new_positions.plan_rewind(rewind, job.name, replace(observed, archive=archive), now)
+            planned = new_group_offsets.plan_rewind(rewind, job.name, replace(observed, archive=archive), now)
             if planned.plan is None:
                 return report_rewind_refused(job, planned.refusal or "")
             plan = planned.plan
@@ -256,7 +256,7 @@ class RewindSteps:
         self, job: ReplayJob, admin: KafkaAdmin, ledger: RewindLedger
     ) -> Snapshot | NoSnapshot | None:
         """The snapshot that the Rewind goes to; None if it has another kind of goal."""
-        if (reference := new_positions.snapshot_reference(job.spec.rewind)) is None:
+        if (reference := new_group_offsets.snapshot_reference(job.spec.rewind)) is None:
             return None
         topic = SnapshotTopic(admin, self._context.fence)
         return (await look_up_snapshots(ledger, topic, job.namespace, [reference], self._context.clock()))[reference]
@@ -276,7 +276,7 @@ class RewindSteps:
         plan = _find_current_plan(entry, RewindState.UNDOING, observed)
         await read_fresh(self._context, job)
         if plan is None or entry is None:
-            plan = new_positions.plan_undo(done, observed, self._context.clock())
+            plan = new_group_offsets.plan_undo(done, observed, self._context.clock())
             entry = self._build_entry(job, RewindState.UNDOING, plan)
             await ledger.write(entry)
         return RewindMove(self._context, admin, ledger, entry, plan, observed)
@@ -310,7 +310,7 @@ def _find_current_plan(entry: RewindEntry | None, state: RewindState, observed: 
     """The plan of an entry in this state, if nothing has changed since."""
     if entry is None or entry.state is not state or entry.plan is None:
         return None
-    right = new_positions.is_plan_current(entry.plan, observed.positions, observed.bounds, observed.topics)
+    right = new_group_offsets.is_plan_current(entry.plan, observed.positions, observed.bounds, observed.topics)
     return entry.plan if right else None
 
 

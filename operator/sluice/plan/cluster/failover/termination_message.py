@@ -13,7 +13,7 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Any, Final
 
-from sluice.plan.cluster.kafka_pod import kafka_status
+from sluice.plan.cluster.kafka_container_status import kafka_status
 
 _DISK: Final = re.compile(r"^disk (\w+): (.+?)\s*$", re.MULTILINE)
 _FATAL: Final = re.compile(r"^fatal: (.+?)\s*$", re.MULTILINE)

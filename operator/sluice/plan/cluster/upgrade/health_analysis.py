@@ -1,7 +1,8 @@
 """Whether upgraded nodes start, stay ready and catch up, or have crashes and missing images that fail the upgrade.
 
 An upgrade may take days, and a node may stop briefly long after its upgrade, as when its machine is drained. So
-deadlines count from when a node became unready, or last made progress. `blame` decides which trouble counts at all.
+deadlines count from when a node became unready, or last made progress. `rollback_cause` decides which trouble counts at
+all.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from typing import Final
 
 from sluice.api.upgrade import Upgrade, UpgradedNode
 from sluice.plan.cluster.restart_gate import KafkaState
-from sluice.plan.cluster.upgrade.blame import Surroundings, find_outside_cause, is_crash_excused
+from sluice.plan.cluster.upgrade.rollback_cause import Surroundings, find_outside_cause, is_crash_excused
 from sluice.plan.cluster.upgrade.soak import UpgradeNode, sort_upgraded
 from sluice.plan.text import format_occurrences
 from sluice.plan.times import format_time

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from sluice.api.upgrade import Upgrade, UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, find_nodes_lost_in_restarts
-from sluice.plan.cluster.upgrade.obstacles import Obstacle
+from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,7 @@
 Pure: it uses observations and one record in the status, which is written before anything relies on it, so the operator
 may be killed between any two steps. A node's former revision is stored on its StatefulSet in the same write that
 upgrades it, so a rollback is always possible. If the spec changes meanwhile, the upgrade goes on from where the nodes
-are, with a new canary (see `assignments`).
+are, with a new canary (see `node_revisions`).
 
 Which node may go down at all is decided by the gate of every restart (`sluice.plan.cluster.restart_gate`), in its
 order: nodes that don't work, followers among the controllers, the active controller, brokers. So the first node is a
@@ -28,15 +28,7 @@ from sluice.plan.cluster.restart_gate import (
     RestartWait,
     plan_restart,
 )
-from sluice.plan.cluster.upgrade.assignments import (
-    WITHDRAWN,
-    asks_for_same_spec,
-    is_progressing_to,
-    is_upgrading,
-    needs_rollback,
-)
 from sluice.plan.cluster.upgrade.baseline import add_loads, measure_latencies, recall_loads
-from sluice.plan.cluster.upgrade.blame import list_disturbances
 from sluice.plan.cluster.upgrade.health_analysis import (
     describe_lagging_nodes,
     list_health_objections,
@@ -44,6 +36,13 @@ from sluice.plan.cluster.upgrade.health_analysis import (
     track_upgraded_nodes,
 )
 from sluice.plan.cluster.upgrade.load_analysis import assess_loads
+from sluice.plan.cluster.upgrade.node_revisions import (
+    WITHDRAWN,
+    asks_for_same_spec,
+    is_progressing_to,
+    is_upgrading,
+    needs_rollback,
+)
 from sluice.plan.cluster.upgrade.probe_analysis import (
     WARM_AFTER,
     ProbeResults,
@@ -56,6 +55,7 @@ from sluice.plan.cluster.upgrade.prometheus_analysis import (
     assess_query_failures,
     describe_silent_queries,
 )
+from sluice.plan.cluster.upgrade.rollback_cause import list_disturbances
 from sluice.plan.cluster.upgrade.soak import (
     UpgradeNode,
     find_peers,

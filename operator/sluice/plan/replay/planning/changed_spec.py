@@ -15,7 +15,7 @@ from typing import Any, Final
 from sluice.api.choices import OnError
 from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import Place, ReplayPlan
-from sluice.plan.replay.expression_rules import CONTINUED_BY_OTHER_RULES, choose_rules
+from sluice.plan.replay.expression_rules_version import CONTINUED_BY_OTHER_RULES, choose_rules
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning.earlier_replays import (
     ByPartition,

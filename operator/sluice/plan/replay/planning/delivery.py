@@ -10,7 +10,7 @@ from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_redrive import Destination
 from sluice.api.replay_target import TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.key_placement import KeyPlacement
+from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.text import format_count, name_items
 
 

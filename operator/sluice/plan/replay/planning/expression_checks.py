@@ -16,12 +16,12 @@ from sluice.cel.schema_check import (
     check_selection,
     is_plain_json,
 )
-from sluice.plan.replay.planning.conversion import find_migrated_versions
 from sluice.plan.replay.planning.redrive import origin_topics
+from sluice.plan.replay.planning.schema_conversion import find_migrated_versions
 from sluice.plan.replay.planning.selection import reads_source_values
 from sluice.plan.text import name_items
+from sluice.schema.record_schema_version_lookup import VersionFinder
 from sluice.schema.schema import Schema
-from sluice.schema.versions import VersionFinder
 
 _Sources = Sequence[tuple[str, Schema | None]]
 """Topics, each with the schema of its values; None for any JSON."""

@@ -20,12 +20,12 @@ from sluice.plan.replay.ledger_key import record_settings
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning import (
     archive,
-    conversion,
+    deduplication_memory_limit,
     delivery,
-    key_memory,
     range,
     range_and_target_warnings,
     redrive,
+    schema_conversion,
     selection,
 )
 from sluice.plan.replay.planning import target as replay_target
@@ -104,7 +104,7 @@ class _FrozenTopic:
             schema_hash=schemas.validation_hash,
             source_schema_hash=schemas.read_by.hash if schemas.read_by else None,
             target_schema_hash=schemas.read_there.hash if schemas.read_there else None,
-            schema_map=conversion.list_schema_map(schemas, topic_count),
+            schema_map=schema_conversion.list_schema_map(schemas, topic_count),
             target_partitions=len(found.target.partitions) if by_key else None,
             residency=list(found.boundary.regions) or None,
         )
@@ -142,7 +142,7 @@ class _FrozenTopic:
             *delivery.list_delivery_warnings(self.spec, view.declared, view.source, view.target),
             *selection.warn_of_no_schema(self.spec, view.target.name, view.schemas),
             *selection.warn_of_versions(self.spec, view.target.name, view.schemas),
-            *conversion.warn_of_conversion(self.spec, view),
+            *schema_conversion.warn_of_conversion(self.spec, view),
             *view.notes,
         ]
 
@@ -164,7 +164,9 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     partitions, common = _assign_partitions(frozen, spec.parallelism)
     first, *others = observed
     routes = redrive.destinations(spec, first)
-    messages = selection.selection_warnings(spec) + key_memory.key_memory_warnings(_count_keys(frozen, partitions))
+    messages = selection.selection_warnings(spec) + deduplication_memory_limit.key_memory_warnings(
+        _count_keys(frozen, partitions)
+    )
     messages += [text for source in frozen for text in source.list_warnings(now)]
     messages += filter(None, (delivery.warn_of_redriven_keys(spec, first.declared, route) for route in routes or ()))
     hashes = [delivery.choose_partitioners(part, found.declared) for part, found in parts]
@@ -357,7 +359,7 @@ def _explain_refusal(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
         or delivery.explain_refused_delivery(spec, observed.declared)
         or selection.explain_missing_schema(spec, target.name, observed.schemas)
         or selection.explain_undecodable(spec, observed.schemas)
-        or conversion.explain_refused_conversion(spec, observed)
+        or schema_conversion.explain_refused_conversion(spec, observed)
         or replay_target.explain_reordering(spec, target.name, observed.target_config, observed.target_writers)
     )
 
@@ -400,4 +402,4 @@ def present_warnings(spec: ReplayJobSpec, plan: ReplayPlan, observed: Sequence[P
             messages += range_and_target_warnings.config_warnings(view)
             messages += redrive.routing_warnings(part, list(ranges), view.target, plan.partitioners or {})
             messages += view.notes
-    return list(dict.fromkeys([*messages, *key_memory.key_memory_warnings(remembered)]))
+    return list(dict.fromkeys([*messages, *deduplication_memory_limit.key_memory_warnings(remembered)]))

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final
 
-from sluice.schema.compiled import ChangeVerdict, MigrationChanges, SchemaDifference
+from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, SchemaDifference
 from sluice.schema.schema import compile_schema
-from sluice.schema.texts import SchemaText
+from sluice.schema.schema_text_and_versions import SchemaText
 
 LISTS: Final = frozenset({"dropped_fields", "defaulted_fields", "notes", "unlisted"})
 """The fields of a `SchemaMapping` that follow from its schemas and its expression, and so aren't hashed."""

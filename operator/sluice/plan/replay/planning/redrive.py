@@ -14,7 +14,7 @@ from sluice.api.replay_range import From, Range, Start
 from sluice.api.replay_redrive import Destination, OnUnroutable
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.key_placement import must_redrive_by_key
+from sluice.plan.key_partitioning import must_redrive_by_key
 from sluice.plan.problem import Problem
 from sluice.plan.replay.planning import target as replay_target
 from sluice.plan.replay.planning.plan_input import PlanInput

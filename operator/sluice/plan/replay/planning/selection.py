@@ -16,8 +16,8 @@ from sluice.api.replay_validation import Samples
 from sluice.cel.expressions import compile_cel
 from sluice.cel.regex import compile_regex
 from sluice.plan.text import join_some, name_items
+from sluice.schema.record_schema_version_lookup import LIST_VERSIONS, VersionFinder
 from sluice.schema.schema import Schema, Schemas, check_schema, compile_schema
-from sluice.schema.versions import LIST_VERSIONS, VersionFinder
 
 _FIELDS: Final = {"select", "exclude_replayed", "headers", "provenance", "skip_present", "validation"}
 _ORDERLESS: Final = frozenset({"exact", "prefix", "drop", "headers"})

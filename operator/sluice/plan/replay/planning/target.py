@@ -10,7 +10,7 @@ from sluice.api.choices import Partitioner
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.replay.planning.live_writers import LIVE_WITHIN
+from sluice.plan.replay.planning.active_producers import LIVE_WITHIN
 from sluice.plan.text import format_count
 
 

@@ -15,7 +15,7 @@ from sluice.plan.replay.position.expression_problems import (
     serialize_problems,
     sum_problems,
 )
-from sluice.plan.replay.position.restore_note import RestoreNote
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
 
 _LEFT_OUT: Final = {
     "filtered": "f",
@@ -173,7 +173,7 @@ class Counts:
             event: the time of the worker's `EventClock`.
             owner: the partition's worker, after a reassignment.
             transaction: the producer id and epoch of the committing transaction.
-            bookmarks: ascending offsets of the target, as in `plan.replay.position.bookmarks`.
+            bookmarks: ascending offsets of the target, as in `plan.replay.position.source_target_offset_mapping`.
             note: the text of a `RestoreNote`, which takes the place of ``pause``.
         """
         text = f"r={self.records};b={self.bytes}"

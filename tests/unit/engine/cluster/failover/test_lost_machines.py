@@ -9,7 +9,7 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.failover.lost_machines import recover_lost_nodes
+from sluice.engine.cluster.failover.lost_kubernetes_nodes import recover_lost_nodes
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodesView, ObservedCluster
 from sluice.engine.cluster.upgrade.restarts import node_states

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from tests.unit.engine.cluster.clusters import DEMO, make_cluster, read_broker_metric
 from tests.unit.engine.world import NOW, World, spy_on

@@ -8,7 +8,7 @@ import pytest
 
 from sluice.api.reasons import Reason
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
-from sluice.engine.cluster.past_requests import record_past_requests
+from sluice.engine.cluster.stale_request_annotations import record_past_requests
 from sluice.engine.cluster.step_values import KafkaView, NodesView
 from sluice.engine.cluster.upgrade.feature_levels import finalise_features
 from sluice.engine.runtime.errors import ChangedError

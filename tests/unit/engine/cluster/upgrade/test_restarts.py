@@ -14,7 +14,7 @@ from sluice.engine.cluster.upgrade.restarts import find_cold_brokers, node_state
 from sluice.kube import pki
 from sluice.manifests import labels, names, node_files
 from sluice.manifests.node import Node
-from sluice.plan.cluster.kafka_pod import serving_since
+from sluice.plan.cluster.kafka_container_status import serving_since
 from sluice.plan.cluster.pod_health import pod_health, unready_since
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade.soak import UpgradeNode

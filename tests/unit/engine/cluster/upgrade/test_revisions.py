@@ -12,7 +12,7 @@ from sluice.api.listener import Listener
 from sluice.api.upgrade import UpgradeCause, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.nodes import hash_pool_spec, hash_upgrade_target
 from sluice.engine.runtime.settings import Settings
-from sluice.plan.cluster.upgrade.assignments import needs_rollback
+from sluice.plan.cluster.upgrade.node_revisions import needs_rollback
 
 POOL: dict[str, Any] = {"name": "n", "roles": ["broker", "controller"], "replicas": 3, "storage": {"size": "1Gi"}}
 THIS, NEXT = (

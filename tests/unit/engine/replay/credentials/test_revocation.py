@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from sluice.engine.replay import control, identity
+from sluice.engine.replay import identity, suspend_resume_cancel
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.workers import credentials
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from sluice.plan.replay.control import ControlAct, token_digest
+from sluice.plan.replay.suspend_resume_cancel import ControlAct, token_digest
 from tests.unit.engine.replay.replays import JOB, put_cluster
 from tests.unit.engine.world import World
 
@@ -157,7 +157,7 @@ async def test_who_stops_it_does_not_wait_for_a_look_that_waits_for_kafka(
 
     with monkeypatch.context() as silent:
         silent.setattr(identity, "read_positions", silence)
-        silent.setattr(control, "_ASKED_SECONDS", 0.01)
+        silent.setattr(suspend_resume_cancel, "_ASKED_SECONDS", 0.01)
         looking = asyncio.create_task(world.job.reconcile())
         await asked.wait()
         world.job.annotate(**{act: "now"})

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from sluice.journal import positions as group_positions
+from sluice.journal import replay_positions as group_positions
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition

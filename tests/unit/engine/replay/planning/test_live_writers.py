@@ -8,8 +8,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from sluice.engine.replay.planning import live_writers as replay_writers
-from sluice.engine.replay.planning.live_writers import has_new_writes, live_writers
+from sluice.engine.replay.planning import active_producers as replay_writers
+from sluice.engine.replay.planning.active_producers import has_new_writes, live_writers
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from tests.simulation.kafka import NewRecord, Record
 from tests.simulation.kafka.batches import Batch

@@ -14,7 +14,7 @@ from sluice.engine.replay.assignment import build_assignment
 from sluice.engine.replay.clusters import worker_clusters
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.workers.credentials import worker_acls
-from sluice.engine.workers.routes import AccessRoute, AccessRoutes
+from sluice.engine.workers.listener_choice import AccessRoute, AccessRoutes
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import ledger_key

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.plan.cluster.failover.lost_machines import (
+from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     PodRemoval,
     describe_lost_machines,
     plan_pod_removal,

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sluice.api.failover import LostVolume
-from sluice.plan.cluster.failover.lost_machines import (
+from sluice.plan.cluster.failover.lost_kubernetes_nodes import (
     KeepLostVolume,
     ReplaceLater,
     ReplaceVolume,

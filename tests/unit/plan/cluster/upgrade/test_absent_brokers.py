@@ -6,7 +6,7 @@ from datetime import timedelta
 
 from sluice.api.upgrade import UpgradePhase
 from sluice.plan.cluster.restart_gate import KafkaState, PartitionState, RestartWait
-from sluice.plan.cluster.upgrade.blame import list_disturbances
+from sluice.plan.cluster.upgrade.rollback_cause import list_disturbances
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import Fleet
 

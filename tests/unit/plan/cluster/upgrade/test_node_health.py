@@ -9,7 +9,7 @@ import pytest
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import RestartWait
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
-from sluice.plan.cluster.upgrade.obstacles import Obstacle
+from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 from sluice.plan.cluster.upgrade.steps import SoakNodes
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet, Played

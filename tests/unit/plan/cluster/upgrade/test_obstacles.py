@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sluice.plan.cluster.upgrade.obstacles import Obstacle, find_obstacle, list_possible_obstacles
+from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle, find_obstacle, list_possible_obstacles
 
 
 def pod(*, kafka=None, meta=None, **status):

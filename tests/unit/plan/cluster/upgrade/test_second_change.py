@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 from sluice.api.upgrade import UpgradePhase
-from sluice.plan.cluster.upgrade.assignments import WITHDRAWN
+from sluice.plan.cluster.upgrade.node_revisions import WITHDRAWN
 from sluice.plan.cluster.upgrade.steps import DeferRestarts, SoakNodes
 from sluice.plan.maintenance_windows import RestartPermission
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import Fleet

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from sluice.api.upgrade import UpgradeCause, UpgradePhase
 from sluice.api.upgrade_analysis import Analysis, Query
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, NodesUpToDate, RestartWait
-from sluice.plan.cluster.upgrade import assignments
+from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, assess_probe_failures
 from sluice.plan.cluster.upgrade.prometheus_analysis import FilledQuery, QueryResults
@@ -282,7 +282,7 @@ def test_whatever_breaks_and_whenever_the_operator_dies_it_ends_and_costs_no_hea
         if isinstance(decision, NodesUpToDate) and look > max([len(deaths), *wishes]):
             break
     assert isinstance(decision, NodesUpToDate), (decision, fleet.record)
-    assert fleet.record is None or not assignments.is_upgrading(fleet.record)
+    assert fleet.record is None or not node_revisions.is_upgrading(fleet.record)
     assert len({(node.pod, node.runs) for node in fleet.nodes}) == 1, "all alike"
     held = fleet.record is not None and fleet.record.phase is UpgradePhase.ROLLED_BACK
     assert held or {node.pod for node in fleet.nodes} == {fleet.target}

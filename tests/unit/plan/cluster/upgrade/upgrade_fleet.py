@@ -16,9 +16,9 @@ from sluice.plan.cluster.restart_gate import (
     PartitionState,
     RestartNode,
 )
-from sluice.plan.cluster.upgrade import assignments, steps
-from sluice.plan.cluster.upgrade.assignments import NodeRevisions, RevisionAssignment, asks_for_same_spec
-from sluice.plan.cluster.upgrade.obstacles import Obstacle
+from sluice.plan.cluster.upgrade import node_revisions, steps
+from sluice.plan.cluster.upgrade.node_revisions import NodeRevisions, RevisionAssignment, asks_for_same_spec
+from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, ObservedUpgrade, RecordUpgrade
@@ -97,7 +97,9 @@ class Fleet:
             )
             return NodeRevisions(*now, each.was is not None, *before)
 
-        return assignments.assign_revisions({n.id: compare(n) for n in self.nodes}, self.record, self.target)[node.id]
+        return node_revisions.assign_revisions({n.id: compare(n) for n in self.nodes}, self.record, self.target)[
+            node.id
+        ]
 
     def wanted(self, node: Played) -> str:
         """What the node is to run now: as `sluice.engine.cluster.upgrade.decision.view_revisions` has it."""

@@ -7,8 +7,8 @@ import json
 import pytest
 
 from sluice.plan.replay.planning.migration_changes import find_changes, limit_lists
-from sluice.schema.compiled import ChangeVerdict, MigrationChanges
-from sluice.schema.texts import SchemaText
+from sluice.schema.format_interface import ChangeVerdict, MigrationChanges
+from sluice.schema.schema_text_and_versions import SchemaText
 from tests.unit.worker.selection.test_meaning_in_migrations import (
     NEW_STATUS,
     OLD_STATUS,

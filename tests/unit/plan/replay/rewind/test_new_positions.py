@@ -22,7 +22,7 @@ from sluice.plan.kafka_types import (
 )
 from sluice.plan.offset_at_time import TimeStart
 from sluice.plan.replay.ledger_key import ledger_key
-from sluice.plan.replay.rewind.new_positions import (
+from sluice.plan.replay.rewind.new_group_offsets import (
     PartitionBounds,
     RewindInput,
     RewindPlan,

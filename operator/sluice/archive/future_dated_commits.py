@@ -1,0 +1,68 @@
+"""Finds the commits of a given age in an archive that a wrong clock has given commits in the future."""
+
+from __future__ import annotations
+
+from contextlib import aclosing
+
+from sluice.archive.catalog import Catalog
+from sluice.archive.summaries import CommitSummary, cover_commits
+from sluice.plan.archive.clock_skew import MOST_SKEW_MS
+from sluice.plan.archive.commits import ArchiveCommit
+from sluice.plan.times import format_ms
+
+
+async def find_last_old_commit(catalog: Catalog, time_ms: int, now_ms: int) -> ArchiveCommit | None:
+    """As `Catalog.commit_at`, but it passes over commits in the future if a commit after them is old enough.
+
+    Without that, a clock that was years ahead for a moment would keep everything from expiring for years.
+    """
+    last, head = await catalog.commit_at(time_ms), catalog.head
+    low, latest_ms = last.number + 1 if last else catalog.first_commit, now_ms + MOST_SKEW_MS
+    if head is None or low >= head.number or (await catalog.read_commit(low)).time_ms <= latest_ms:
+        return last
+    high = head.number + 1
+    while high - low > 1:
+        commit = await catalog.read_commit((low + high) // 2)
+        if time_ms < commit.time_ms <= latest_ms:
+            high = commit.number
+        else:
+            low, last = commit.number, commit if commit.time_ms <= time_ms else last
+    return last
+
+
+async def find_last_commit_to_lock(catalog: Catalog, time_ms: int, now_ms: int) -> ArchiveCommit | None:
+    """As `find_last_old_commit`, but it also passes over a wrong date that is past by now.
+
+    Expiry waits at such a date. The first locks of the commits behind it end by their own dates all the same.
+    """
+    last, head = await find_last_old_commit(catalog, time_ms, now_ms), catalog.head
+
+    def has_old_point(summary: CommitSummary) -> bool:
+        return summary.point_ms is not None and summary.point_ms <= time_ms
+
+    later = cover_commits(last.number + 1 if last else catalog.first_commit, head.number if head else 0)
+    # A lost commit is reported when its lock is to be extended, and must not cost the others theirs.
+    walk = catalog.tree.walk(later, (), has_old_point, backwards=True, on_damage=lambda *_: None)
+    async with aclosing(walk) as commits:
+        async for commit in commits:
+            if commit.time_ms <= time_ms:
+                return commit
+    return last
+
+
+async def explain_misdated_commit(catalog: Catalog, time_ms: int, now_ms: int) -> str:
+    """The reason that commits from before ``time_ms`` don't expire, if a later date stands before them; else empty.
+
+    Once that date is past, it can't be told whether it was wrong or the following ones are. So nothing is passed over.
+    """
+    last, head = await find_last_old_commit(catalog, time_ms, now_ms), catalog.head
+    number, distance = last.number + 1 if last else catalog.first_commit, 1
+    while head is not None and number + distance <= head.number:
+        if (await catalog.read_commit(number + distance)).time_ms <= time_ms - MOST_SKEW_MS:
+            dated = format_ms((await catalog.read_commit(number)).time_ms)
+            return (
+                f"archive commit {number} is dated {dated}, which is later than the commits after it, because a clock "
+                "was wrong. All of these commits are kept until the keep period, counted from that date, has passed"
+            )
+        distance *= 2
+    return ""

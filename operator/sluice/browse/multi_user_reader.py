@@ -1,0 +1,156 @@
+"""Asks Kafka for one view with as many Users as that takes, and explains what their rights leave out."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from sluice.browse.session import KafkaSession, is_denied
+from sluice.kafka.errors import KafkaError
+from sluice.plan.browse import missing_permission_notes
+from sluice.plan.browse.user_acls import KafkaRight
+from sluice.plan.text import name_items
+
+if TYPE_CHECKING:
+    from sluice.kafka.admin.client import KafkaAdmin
+    from sluice.plan.browse.user_combination import UserCombination
+
+T = TypeVar("T")
+
+
+class CombinedReader:
+    """Reads with a session, and with the other Users in its pool.
+
+    Attributes:
+        is_automatic: whether Sluice chooses the Users, since the person has named no credentials.
+        failures: notes on Users that got no answer while others did.
+    """
+
+    def __init__(self, session: KafkaSession) -> None:
+        self._session, self._pool = session, session.pool
+        self.is_automatic = self._pool is not None and self._pool.named is None
+        self._asked: dict[KafkaSession, None] = {}
+        self._combinations: dict[KafkaRight, UserCombination] = {}
+        self._denials: dict[KafkaRight, list[str]] = {}
+        self._limits: dict[KafkaRight, str] = {}
+        self.failures: list[str] = []
+
+    @property
+    def identity(self) -> str:
+        """The credentials that have asked Kafka: ``User shop/a``, or ``Users shop/a, shop/b``."""
+        users = sorted(f"{session.user.namespace}/{session.user.name}" for session in self._asked if session.user)
+        return name_items("User", users) if users else self._session.identity
+
+    async def ask(
+        self,
+        right: KafkaRight,
+        names: Collection[str] | None,
+        read: Callable[[KafkaAdmin, Any], Awaitable[T]],
+        preferred: Collection[KafkaSession] = (),
+    ) -> dict[KafkaSession, T]:
+        """Call ``read`` for the Users that have the right, each with its part of ``names``, or else with None.
+
+        ``right`` has all names that the view is about, and decides which Users are combined.
+
+        Raises:
+            KafkaError: every call has failed.
+        """
+        if names is not None and not names:
+            return {}
+        shares = {self._session: None if names is None else sorted(names)}
+        if self._pool is not None:
+            shares, self._combinations[right] = await self._pool.share_out(right, names, preferred)
+        return await self.ask_each(shares, read)
+
+    async def ask_each(
+        self, shares: Mapping[KafkaSession, Any], read: Callable[[KafkaAdmin, Any], Awaitable[T]]
+    ) -> dict[KafkaSession, T]:
+        """Call ``read`` for each session with its share. Raises a `KafkaError` only if every call fails."""
+        errors: dict[KafkaSession, KafkaError] = {}
+        answers: dict[KafkaSession, T] = {}
+
+        async def attempt(session: KafkaSession) -> None:
+            try:
+                answers[session] = await read(session.admin, shares[session])
+            except KafkaError as error:
+                errors[session] = error
+
+        await asyncio.gather(*map(attempt, shares))
+        if errors and not answers:
+            raise next(iter(errors.values()))
+        self._asked |= dict.fromkeys(answers)
+        for session, error in errors.items():
+            if not is_denied(error):
+                self.failures.append(
+                    f"the output is missing the data that only {session.identity} can see: "
+                    f"{session.describe_error(error)}"
+                )
+        return {session: answers[session] for session in shares if session in answers}
+
+    def note_denial(self, right: KafkaRight, effect: str) -> None:
+        """Record that Kafka has refused a right. ``effect`` is a clause that says what the view lacks for that."""
+        if effect not in self._denials.setdefault(right, []):
+            self._denials[right].append(effect)
+
+    def note_limit(self, right: KafkaRight, shown: str) -> None:
+        """Record that the view has only the ``shown`` things on which Users have a right, unless that is all."""
+        if not self.sees_all(right):
+            self._limits[right] = shown
+
+    def sees_all(self, right: KafkaRight) -> bool:
+        """Whether the Users that were asked certainly have this right on all of its names."""
+        return right in self._combinations and self._combinations[right].sees_all
+
+    def is_cut(self, right: KafkaRight) -> bool:
+        """Whether there were too many Users with this right to ask them all."""
+        return right in self._combinations and self._combinations[right].left_out > 0
+
+    async def explain_first_denial(self) -> str | None:
+        """The error of a command that can show nothing without the first right that was refused, if one was."""
+        if (right := next(iter(self._denials), None)) is None:
+            return None
+        cause, advice = await self._describe_denial(right, [])
+        obstacles = await self._list_obstacles([right])
+        return ". ".join([cause, advice or "Add that permission to the ACLs of a User", *obstacles])
+
+    async def list_notes(self) -> list[str]:
+        """A note for each missing right, and the remedy once. There is none if nothing is missing."""
+        notes = [f"this view covers only {shown} that {self.identity} may describe" for shown in self._limits.values()]
+        needs_rights = False
+        for right, effects in self._denials.items():
+            cause, advice = await self._describe_denial(right, effects)
+            notes.append(f"{cause}. {advice}" if advice else cause)
+            needs_rights |= advice is None
+        lacking = [*self._limits, *self._denials]
+        notes += await self._list_obstacles(lacking)
+        if left_out := max(map(self._count_left_out, lacking), default=0):
+            notes.append(missing_permission_notes.describe_left_out_users(left_out))
+        elif needs_rights:
+            notes.append(missing_permission_notes.ADD_RIGHTS)
+        return [*self.failures, *notes]
+
+    def _count_left_out(self, right: KafkaRight) -> int:
+        """The Users for which there was no place when this operation was asked for, on these names or on more."""
+        alike = (right.operation, right.resource)
+        counts = (
+            combination.left_out
+            for of, combination in self._combinations.items()
+            if (of.operation, of.resource) == alike
+        )
+        return max(counts, default=0)
+
+    async def _describe_denial(self, right: KafkaRight, effects: list[str]) -> tuple[str, str | None]:
+        """The cause with its effects, and the User to name instead, if the person has named one."""
+        if self.is_automatic:
+            return missing_permission_notes.describe_denial(
+                None, right, effects, is_cut=self._count_left_out(right) > 0
+            ), None
+        advice = None if self._pool is None else await self._pool.recommend(right)
+        return missing_permission_notes.describe_denial(self._session.identity, right, effects), advice
+
+    async def _list_obstacles(self, rights: list[KafkaRight]) -> list[str]:
+        if self._pool is None or not self.is_automatic:
+            return []
+        obstacles = sorted({obstacle for right in rights for obstacle in await self._pool.list_obstacles(right)})
+        return [missing_permission_notes.describe_obstacles(obstacles)] if obstacles else []

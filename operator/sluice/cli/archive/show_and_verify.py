@@ -1,0 +1,224 @@
+"""``archive show`` and ``verify`` of an Archive, through its status and annotations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from datetime import UTC, datetime
+from typing import Final
+
+from sluice.api.archive import VERIFY_ANNOTATION, ArchiveStatus
+from sluice.api.base import PAUSED_ANNOTATION, ConditionType
+from sluice.api.duration import milliseconds
+from sluice.api.objects import Archive, find_condition
+from sluice.api.reasons import Reason
+from sluice.cli.archive.stderr_notes import INCOMPLETE, print_note
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, wait_for_resource, with_kubernetes
+from sluice.cli.printing import format_output
+from sluice.cli.progress import ProgressBar
+from sluice.cli.usage_errors_and_suggestions import fail
+from sluice.kube.client import Kube
+from sluice.plan.browse.terminal_escaping import escape_controls
+from sluice.plan.text import format_count
+from sluice.plan.times import format_duration, format_time
+
+_POLL_SECONDS: Final = 1.0
+_MOST_NAMES: Final = 20
+_STATUS_DELAY_MS: Final = 300_000
+"""A running operator writes the newest restore point into the status well within this time."""
+_NEEDED_FOR_RESTORES: Final = {
+    ConditionType.READABLE: 1,
+    ConditionType.VERIFIED: 1,
+    ConditionType.ALL_TOPICS_ARCHIVED: INCOMPLETE,
+}
+"""Conditions that can be false while the Archive is ready, with their exit codes."""
+
+
+@with_kubernetes
+async def run_show(kube: Kube, name: str, output: str | None, namespace: str) -> int:
+    """Print an Archive's status; exit code 0 if it is ready, the status is recent, and no topic is left out."""
+    archive: Archive = await get_resource(kube, "Archive", namespace, name)
+    now, point = datetime.now(UTC), archive.status.restore_point
+    if output is not None:
+        print(format_output(archive.status.manifest(), output))
+    else:
+        for label, text in _list_facts(archive, now):
+            print(escape_controls(f"{label + ':':<19}{text}"))
+    ready = find_condition(archive, ConditionType.READY)
+    if ready is None or ready.status != "True":
+        return 1
+    if point and (now - point).total_seconds() * 1000 > milliseconds(archive.spec.late_after) + _STATUS_DELAY_MS:
+        remedy = (
+            f"Remove the annotation {PAUSED_ANNOTATION}" if archive.paused else "Check that the operator is running"
+        )
+        return print_note(
+            f"{name}: the Archive's status is out of date, so the archive writer may have stopped. {remedy}", 1
+        )
+    for type_, code in _NEEDED_FOR_RESTORES.items():
+        condition = find_condition(archive, type_)
+        # A new topic that is still being copied is no failure.
+        if condition is not None and condition.status == "False" and condition.reason != Reason.PROGRESSING:
+            return print_note(f"{name}: {type_} is false: {condition.message}", code)
+    return 0
+
+
+def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
+    def date(moment: datetime) -> str:
+        return f"{format_time(moment)}, {format_duration((now - moment).total_seconds())} ago"
+
+    def describe_since(since: datetime | None, flaw: str) -> str:
+        if since is None:
+            return f"none; even the newest restore point {flaw}"
+        return "all" if points and since == points.oldest else f"since {date(since)}; earlier restore points {flaw}"
+
+    spec, status, run = archive.spec, archive.status, archive.status.verification
+    ready = find_condition(archive, ConditionType.READY)
+    is_in_trouble = ready is not None and ready.status != "True"
+    if ready is not None and is_in_trouble:
+        yield "Not ready", ready.message or ready.reason
+    yield "Bucket", spec.storage.url + (f" at {spec.storage.endpoint}" if spec.storage.endpoint else "")
+    yield "Archive", status.archive_id or "not opened yet"
+    if archive.paused:
+        yield "Paused", f"by the annotation {PAUSED_ANNOTATION}, so this status may be out of date"
+    if status.timeline is not None:
+        yield "Generation", f"{status.timeline} (Kafka cluster {status.kafka_id})"
+    yield "Restore point", date(status.restore_point) if status.restore_point else "none"
+    if (held := status.held_back) is not None:
+        names = _join_names(held.partitions, held.count)
+        yield (
+            "Held back",
+            f"{names}, by open transactions. These partitions and the committed offsets of all groups are as of"
+            f" {date(held.since)}",
+        )
+    if (points := status.older_points) is not None:
+        yield "Oldest point", date(points.oldest)
+        gaps = find_condition(archive, ConditionType.WITHOUT_GAPS)
+        note = " (apart from gaps; see WithoutGaps)" if gaps is not None and gaps.status == "False" else ""
+        yield "Complete points", describe_since(points.whole_since, "may be missing records") + note
+        yield "Exact points", describe_since(points.exact_since, "may be inexact for compacted topics")
+    yield from _list_topics(status)
+    if status.last_commit is not None:
+        yield "Last commit", f"{status.last_commit.number}, with the hash {status.last_commit.hash}"
+    yield "Keep", spec.keep + (f", locked in {spec.lock.value} mode" if spec.lock else ", not locked")
+    in_secret = f"{status.root_key or 'not used yet'}, in Secret {spec.encryption.secret_name}"
+    yield "Root key", f"in {spec.encryption.vault.address}" if spec.encryption.vault else in_secret
+    if run is not None and run.completion_time is None:
+        yield "Verification", f"{run.percent or 0} % since {date(run.start_time)}"
+    else:
+        yield "Verification", date(run.completion_time) if run and run.completion_time else "never"
+    for condition in status.conditions:
+        is_not_stuck = condition.type == ConditionType.STUCK and condition.status == "False"
+        if condition.type in (ConditionType.RECONCILING, ConditionType.STALLED) or is_not_stuck:
+            continue
+        if condition is ready and is_in_trouble:
+            yield condition.type, condition.status
+        else:
+            # Trouble with the bucket or with Kafka keeps the operator from the other checks.
+            may_be_old = is_in_trouble and condition.status == "True" and condition.type != ConditionType.STUCK
+            yield (
+                condition.type,
+                condition.status
+                + " when last checked" * may_be_old
+                + (f": {condition.message}" if condition.message else ""),
+            )
+    if not status.conditions:
+        yield ConditionType.READY, "the operator hasn't processed this Archive yet"
+
+
+def _list_topics(status: ArchiveStatus) -> Iterator[tuple[str, str]]:
+    if status.topics is None or not (status.topic_names or status.own_topics):  # an earlier release only counts
+        return
+    count = status.topics - len(status.own_topics)
+    hint = " (-o json lists them)" if count > _MOST_NAMES else ""
+    yield (
+        "Topics",
+        f"{count:,}: {_join_names(status.topic_names, count)}{hint}" if count else "only Sluice's own topics",
+    )
+    if status.own_topics:
+        yield "Sluice's topics", ", ".join(status.own_topics)
+    if status.internal_topics:
+        yield (
+            "Left out",
+            f"{', '.join(status.internal_topics)} ({format_count(len(status.internal_topics), 'internal topic')})",
+        )
+
+
+def _join_names(names: Sequence[str], count: int) -> str:
+    shown = names[:_MOST_NAMES]
+    return ", ".join(shown) + (f" and {count - len(shown):,} more" if count > len(shown) else "")
+
+
+def describe_wait(archive: Archive) -> str:
+    """The reason that may keep the operator from a request."""
+    ready = find_condition(archive, ConditionType.READY)
+    if ready is None or ready.status == "True":
+        return "Check that the operator is running"
+    return f"The Archive isn't ready: {ready.message}"
+
+
+async def get_open_archive(kube: Kube, namespace: str, name: str) -> Archive:
+    """An Archive that can take requests. Ends the command if it can't."""
+    archive: Archive = await get_resource(kube, "Archive", namespace, name)
+    if archive.paused:
+        fail(f"{name} is paused: remove its annotation {PAUSED_ANNOTATION} first")
+    if archive.status.archive_id is None:
+        fail(f"Sluice hasn't opened or created the archive in {archive.spec.storage.url} yet. {describe_wait(archive)}")
+    return archive
+
+
+async def follow_archive(
+    kube: Kube,
+    archive: Archive,
+    title: str,
+    seconds: float,
+    is_done: Callable[[Archive], bool],
+    find_percent: Callable[[Archive], int | None] = lambda _: None,
+) -> Archive:
+    """Read an Archive again until it ``is_done`` or the time is over, and return its last state."""
+    with ProgressBar() as bar:
+
+        def show(current: Archive) -> None:
+            bar.show(find_percent(current), title)
+
+        return await wait_for_resource(kube, archive, is_done, seconds, poll_seconds=_POLL_SECONDS, on_wait=show)
+
+
+@with_kubernetes
+async def run_verify(kube: Kube, name: str, output: str | None, seconds: int, namespace: str) -> int:
+    """Have an Archive verified, or follow the verification that is under way, and print the result."""
+    archive = await get_open_archive(kube, namespace, name)
+    before = archive.status.verification
+
+    def is_idle(now: Archive) -> bool:
+        run, request = now.status.verification, now.annotations.get(VERIFY_ANNOTATION)
+        return (
+            not request if run is None else run.completion_time is not None and (request or run.request) == run.request
+        )
+
+    def is_done(now: Archive) -> bool:
+        return is_idle(now) and now.status.verification not in (None, before)
+
+    def find_percent(now: Archive) -> int | None:
+        return now.status.verification.percent if now.status.verification else None
+
+    if is_idle(archive):
+        await annotate_resource(kube, archive, {VERIFY_ANNOTATION: new_request_token()})
+    else:
+        print_note(f"{name}: a verification was already requested, so this command waits for its result")
+    archive = await follow_archive(kube, archive, f"verifying {name}", seconds, is_done, find_percent)
+    verified, run = find_condition(archive, ConditionType.VERIFIED), archive.status.verification
+    if verified is None or not is_done(archive):
+        if run is None or run.completion_time is not None:
+            why = f"hasn't started. {describe_wait(archive)}"
+        elif verified is not None and verified.status == "Unknown" and run.percent is None:
+            why = f"is waiting: {verified.message}"
+        else:
+            why = f"is at {run.percent or 0} %"
+        return print_note(
+            f"{name}: the verification {why}. Run this command again to keep waiting for the result", INCOMPLETE
+        )
+    is_sound = verified.status == "True"
+    if output is not None:
+        print(format_output({"sound": is_sound, "message": verified.message}, output))
+    else:
+        print(escape_controls(f"{name}{' is intact' if is_sound else ''}: {verified.message}"))
+    return 0 if is_sound else 1

@@ -1,0 +1,181 @@
+"""Asks for a rotation or a revocation by an annotation, and waits until the User's status says that it is done."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from datetime import UTC, datetime
+from typing import Final
+
+import typer
+
+from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
+from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION
+from sluice.api.objects import Cluster, User, cluster_key, find_condition, parse
+from sluice.api.restarts import RestartState
+from sluice.api.user import AuthenticationType
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.usage_errors_and_suggestions import print_failure
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
+from sluice.plan.read_only import is_read_only
+from sluice.plan.text import join_some, name_items
+from sluice.plan.times import format_duration, format_time
+from sluice.plan.user.external_rotation import explain_rotation_wait
+from sluice.plan.user.old_login_removal import describe_use, recent_clients
+from sluice.plan.user.rotation import explain_needless_rotation, explain_unrotatable, key_policy
+from sluice.plan.user.user_provided_password import describe_source
+
+_POLL_SECONDS: Final = 0.2
+
+
+@with_kubernetes
+async def run_new_keys(kube: Kube, name: str, reason: str, seconds: int, revoke: bool, namespace: str) -> int:
+    """Rotate or revoke the credentials of the named User; return exit code 0 once that is confirmed."""
+    user: User = await get_resource(kube, "User", namespace, name, to_stop=revoke)
+    return await request_new_keys(kube, user, reason, seconds, revoke=revoke)
+
+
+async def request_new_keys(kube: Kube, user: User, reason: str, seconds: float, *, revoke: bool) -> int:
+    """Annotate a User to rotate or revoke its credentials, and wait for its status; return the exit code."""
+    cluster = await _cluster(kube, user)
+    needless = None if revoke else explain_needless_rotation(user)
+    if (why := needless or explain_refused_request(user, cluster, revoke=revoke)) is not None:
+        return print_failure(f"{user.name}: nothing was changed: {why}")
+    value = new_request_token(reason)
+    annotation = REVOKE_ANNOTATION if revoke else ROTATE_ANNOTATION
+    await annotate_resource(kube, user, {annotation: value})
+    end = time.monotonic() + seconds
+    while (user.status.revoke if revoke else user.status.rotate) != value:
+        if (user.status.ignored_requests or {}).get(annotation) == value:
+            why = explain_unrotatable(user, cluster) if cluster else None
+            return print_failure(f"{user.name}: nothing was changed: {why or _explain_no_keys(user)}")
+        if revoke and (begun := user.status.next_login) and begun.revoke == value and begun.others_ended:
+            then = (
+                "Sluice writes new credentials to the Secret as soon as it can apply the User again. "
+                f"{_quote_ready(user)}"
+            )
+            if user.spec.password_secret_ref is not None:
+                then = (
+                    f"Write a new password into {describe_source(user)}. Clients then have to log in with the user"
+                    f" name {begun.name}."
+                )
+            typer.echo(f"{user.name}: all running brokers now reject this User's previous credentials. {then}")
+            return 0
+        if time.monotonic() >= end:
+            return print_failure(describe_unconfirmed(user, seconds, revoke=revoke))
+        await asyncio.sleep(_POLL_SECONDS)
+        user = await get_resource(kube, "User", user.namespace, user.name, to_stop=revoke)
+    typer.echo(describe_confirmed(user, cluster, revoke=revoke))
+    return 0
+
+
+async def _cluster(kube: Kube, user: User) -> Cluster | None:
+    """The User's cluster; None if it is missing, or in a namespace that this person may not read."""
+    key = cluster_key(user.spec.cluster_ref, user.namespace)
+    try:
+        body = await kube.get(API_VERSION, key.kind, key.namespace, key.name)
+    except ForbiddenError:
+        return None
+    return None if body is None else parse(body, to_act=False)
+
+
+def explain_refused_request(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:
+    """The reason that the operator would refuse to rotate or revoke the User's credentials; None if none is known."""
+    if user.paused and not revoke:
+        return f"the User is paused: remove its {PAUSED_ANNOTATION} annotation first"
+    if cluster is None:
+        return None
+    if is_read_only(cluster):
+        return (
+            f"MessagingCluster {cluster.name} has spec.external.readOnly: true, so Sluice doesn't change credentials "
+            "in it"
+        )
+    if user.status.principals and not revoke:
+        return explain_rotation_wait(user.status.former_logins, key_policy(user, cluster), datetime.now(UTC))
+    return explain_unrotatable(user, cluster)
+
+
+def describe_unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
+    """The message for a rotation or revocation that the User's status hasn't confirmed within ``seconds``."""
+    risk = ", so its credentials may still work" if revoke else ""
+    why = _quote_ready(user)
+    return (
+        f"{user.name}: not confirmed within {format_duration(seconds)}{risk}. The request is still pending, and "
+        f"Sluice keeps trying. {why}"
+    )
+
+
+def _quote_ready(user: User) -> str:
+    ready = find_condition(user, ConditionType.READY)
+    return (
+        (f"The User's Ready condition reports: {ready.message}")
+        if ready and ready.message
+        else ("Check that the operator is running")
+    )
+
+
+def _explain_no_keys(user: User) -> str:
+    if user.spec.authentication is AuthenticationType.EXTERNAL:
+        return "Sluice doesn't manage the credentials of a User with authentication: External"
+    return f"MessagingCluster {user.spec.cluster_ref.name} has no spec.keys: ask its owner to set keys: {{}}"
+
+
+def describe_confirmed(user: User, cluster: Cluster | None, *, revoke: bool) -> str:
+    """The message for a completed rotation or revocation: its result, and what is left to do."""
+    status = user.status
+    noun = "principal" if status.principals else "login"
+    new = f"Secret {status.secret_name} now contains the new {noun} {status.login.name if status.login else ''}"
+    if not revoke:
+        former = name_items(noun, [login.name for login in status.former_logins], "remain")
+        until = "until the next rotation, or until keys.maxOverlap has passed" if status.principals else "while in use"
+        stay = (
+            f" The previous {former} valid {until}. Restart your clients so that they read the new credentials."
+            if status.former_logins
+            else ""
+        )
+        return f"{user.name}: {new}.{stay}{_client_lines(user, datetime.now(UTC))}{_restart_lines(user)}"
+    message = (
+        f"{user.name}: all running brokers now reject this User's previous credentials. {new}. Restart your "
+        "clients so that they read the new credentials."
+    )
+    if status.principals:
+        message += (
+            "\nWarning: Kafka doesn't close open connections. They keep any access that doesn't depend on this "
+            "User's ACLs: through ACLs for User:*, through super.users, or because the cluster has no authorizer."
+        )
+    if status.tokens is not None and status.tokens.not_before is not None:
+        message = (
+            f"{user.name}: all running brokers now reject this User's tokens that were issued before "
+            f"{format_time(status.tokens.not_before)}. Newer tokens are accepted, so replace the clients' pods, or "
+            "make the clients fetch new tokens."
+        )
+    if away := [node.name for node in (cluster.status.nodes if cluster else ()) if not node.ready]:
+        message += (
+            f"\nWarning: {name_items('node', away, 'are')} not ready. A node receives the revocation from the "
+            "controllers when it reconnects."
+        )
+    return message + _restart_lines(user)
+
+
+def _client_lines(user: User, now: datetime) -> str:
+    """Further lines about the clients that still use a former login."""
+    return "".join(
+        f"\nThe previous login {describe_use(login, addresses)}."
+        for login in user.status.former_logins
+        if (addresses := recent_clients(login, now))
+    )
+
+
+def _restart_lines(user: User) -> str:
+    """Further lines about the workloads in ``restartOnRotation``."""
+    restarts = user.status.restarts
+    coming = [item.workload for item in restarts if item.state in (RestartState.WAITING, RestartState.ROLLING_OUT)]
+    lines = (
+        [f"Sluice will restart {join_some(coming)}. The User's ClientsRestarted condition shows the progress."]
+        if coming
+        else []
+    )
+    troubled = [item for item in restarts if item.message and item.workload not in coming]
+    lines += [f"Warning: {item.workload}: {item.message}" for item in troubled]
+    return "".join(f"\n{line}" for line in lines)

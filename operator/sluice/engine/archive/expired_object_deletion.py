@@ -1,0 +1,128 @@
+"""The deletion of what has expired in an archive, a piece in each pass."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.archive import ArchiveStatus
+from sluice.api.archive_locks import CleanedDays
+from sluice.api.objects import Key
+from sluice.archive.errors import BucketRefusedError
+from sluice.archive.expired_objects import delete_expired
+from sluice.archive.expired_packs import CleanedDay, PackDeletion
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.plan.archive.expiry import EXPIRY_EVERY, add_days, list_days
+from sluice.plan.archive.health import read_time
+from sluice.plan.times import format_ms, format_time
+
+SECONDS: Final = 10.0
+"""A pass begins no further batch after this time."""
+_GRACE: Final = timedelta(hours=1)
+"""Somebody may still read by the catalog from before an expiry."""
+
+
+@dataclass
+class _Deletion:
+    """The deletion after one expiry, as far as it has come. ``left`` says what it couldn't delete."""
+
+    after: object
+    packs: PackDeletion
+    requests: AsyncGenerator[int | None] | None
+    locked_until: int = 0
+    left: str = ""
+
+
+class DailyDeletions:
+    """The deletions of all Archives. ``status.cleanedDays`` has what a restart must not repeat."""
+
+    def __init__(self) -> None:
+        self._deletions: dict[Key, _Deletion] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered about an Archive."""
+        self._deletions.pop(key, None)
+
+    async def advance(self, scan: ArchiveScan, expired_at: datetime) -> str:
+        """Go on with the deletion after the expiry of that time, if it may run. Returns what has to stay, and why."""
+        archive, now = scan.archive, scan.context.clock()
+        known, replaced = self._deletions.get(archive.key), len(scan.repository.catalog.amendments.replaced)
+        after = archive.uid, archive.generation, expired_at, replaced
+        if now - expired_at < _GRACE or archive.status.rewriting:
+            if known is not None and known.requests is not None:
+                known.after = None
+            return _explain_long_rewrite(archive.status, now) or (known.left if known else "")
+        if known is None or known.after != after:
+            packs = PackDeletion(format_time(expired_at), _read_days(archive.status.cleaned_days))
+            known = _Deletion(after, packs, delete_expired(scan.repository, packs), left=known.left if known else "")
+        self._deletions.pop(archive.key, None)  # after a failure, the next pass begins again
+        if known.requests is not None:
+            await _continue(known, known.requests)
+            await scan.store({"cleanedDays": [days.manifest() for days in _join_days(known.packs.days)] or None})
+        self._deletions[archive.key] = known
+        return known.left
+
+
+def _explain_long_rewrite(status: ArchiveStatus, now: datetime) -> str:
+    """The message for a Job that has kept the deletion waiting for a day; else empty."""
+    is_erasure = status.rewriting == "erase"
+    state = status.erasures if is_erasure else status.key_replacement
+    since, condition = state.after if state else None, "ErasuresComplete" if is_erasure else "KeysReplaced"
+    if status.rewriting is None or since is None or now - since < EXPIRY_EVERY:
+        return ""
+    return (
+        "expired records and their encryption keys can't be deleted until a Job has finished rewriting archived"
+        f" records. The Job was due at {format_time(since)}; see the {condition} condition"
+    )
+
+
+async def _continue(deletion: _Deletion, requests: AsyncGenerator[int | None]) -> None:
+    clock = asyncio.get_running_loop().time
+    end = clock() + SECONDS
+    try:
+        async for lock_end in requests:
+            deletion.locked_until = max(deletion.locked_until, lock_end or 0)
+            if clock() >= end:
+                return
+    except BucketRefusedError as error:
+        deletion.left = (
+            "Sluice can't delete expired objects, so they remain in the bucket. Set spec.storage.operatorSecretName "
+            f"to a Secret whose credentials may delete objects. The error was: {error}"
+        )
+    else:
+        causes = []
+        if deletion.locked_until:
+            causes.append(
+                "object locks prevent the deletion of expired objects or their encryption keys until at least"
+                f" {format_ms(deletion.locked_until)}"
+            )
+        if deletion.packs.damage:
+            causes.append(
+                "expired packs aren't deleted, because Sluice can't determine which of them are still needed:"
+                f" {deletion.packs.damage}"
+            )
+        deletion.left = "; ".join(causes)
+    deletion.requests = None
+
+
+def _read_days(stored: Sequence[CleanedDays]) -> dict[str, CleanedDay]:
+    return {
+        day: CleanedDay(days.cause, int(days.locked_until.timestamp() * 1000) if days.locked_until else 0)
+        for days in stored
+        for day in list_days(days.first_day, days.last_day)
+    }
+
+
+def _join_days(days: Mapping[str, CleanedDay]) -> list[CleanedDays]:
+    """Days that follow each other and have the same cause become one entry, so that the status stays small."""
+    joined: list[CleanedDays] = []
+    for day, (cause, locked_until) in sorted(days.items()):
+        first, until = day, read_time(locked_until) if locked_until else None
+        if joined and (joined[-1].cause, joined[-1].last_day) == (cause, add_days(day, -1)):
+            before = joined.pop()
+            first, until = before.first_day, max(filter(None, (before.locked_until, until)), default=None)
+        joined.append(CleanedDays(first_day=first, last_day=day, cause=cause, locked_until=until))
+    return joined

@@ -1,0 +1,75 @@
+"""The restore points before the newest: the commits that stay for them, and how far back they are whole and exact."""
+
+from __future__ import annotations
+
+from sluice.api.objects import Key
+from sluice.archive.errors import DamagedArchiveError
+from sluice.archive.needed_commits import find_needed_commits
+from sluice.archive.points import PointSpans, assess_points
+from sluice.engine.archive.maximum_retention import read_ceilings
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.plan.archive.retention_beyond_keep import plan_stay_limits
+from sluice.plan.times import format_ms
+from sluice.plan.topic.record_lifetime import LIFETIME_KEYS, DeletionDelays, record_lifetime
+
+
+async def find_commits_for_points(scan: ArchiveScan, keep: str, first_commit: int) -> dict[str, int]:
+    """By topic id, the earliest commit that stays for the restore points from ``first_commit`` on."""
+    repository = scan.repository
+    limits = plan_stay_limits(
+        scan.context.archives.read_clock_ms(),
+        keep,
+        await _read_longest_in_kafka(scan, first_commit),
+        read_ceilings(scan),
+        shares_packs=scan.archive.spec.lock is not None and not repository.keyrings.root_key.can_destroy,
+    )
+    return await find_needed_commits(repository.catalog, first_commit, limits)
+
+
+async def _read_longest_in_kafka(scan: ArchiveScan, first_commit: int) -> dict[str, float]:
+    """By id, how long Kafka keeps a record of each topic: now, or at the oldest point if longer.
+
+    For a topic that is gone, the point has its own settings. These include all that a class with ``atMost`` sets.
+    """
+    commit = await scan.repository.catalog.find_next_point(first_commit)
+    topics = commit.point.topics if commit and commit.point else ()
+    live = {topic.topic_id: topic.name for topic in topics if topic.topic_id in scan.selection.all_ids}
+    configs = (await scan.admin.each_topic_config(dict.fromkeys(live.values(), LIFETIME_KEYS))).found
+    longest = {}
+    for topic in topics:
+        present = {key: entry.value for key, entry in configs.get(live.get(topic.topic_id, ""), {}).items()}
+        then = {**present, **topic.config}
+        known = (present, then) if topic.topic_id in live else (then,)
+        longest[topic.topic_id] = max(record_lifetime(config, DeletionDelays()).longest for config in known)
+    return longest
+
+
+class OlderPointsStep:
+    """Step: write ``status.olderPoints``. It looks again after an amendment or a repair."""
+
+    def __init__(self) -> None:
+        self._known: dict[Key, tuple[object, PointSpans]] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered about an Archive."""
+        self._known.pop(key, None)
+
+    async def __call__(self, scan: ArchiveScan) -> None:
+        """Run the step, also for an archive that is only read."""
+        if scan.found is None:
+            return
+        archive, catalog = scan.archive, scan.found.catalog
+        state, spans = self._known.get(archive.key, (None, PointSpans()))
+        # Until one point is exact, each new one may be the first.
+        waits_for = archive.status.last_commit if spans.exact is None else None
+        if state != (present := (scan.found.identity, catalog.amendments.count, scan.damage, waits_for)):
+            try:
+                spans = await assess_points(catalog)
+            except DamagedArchiveError:  # the status then promises nothing, and a verification names the object
+                spans = PointSpans()
+            self._known[archive.key] = present, spans
+        points = dict(zip(("oldest", "wholeSince", "exactSince"), spans, strict=True))
+        wanted = {name: None if point is None else format_ms(point.time_ms) for name, point in points.items()}
+        stored = archive.status.older_points.manifest() if archive.status.older_points else {}
+        if any(stored.get(name) != time for name, time in wanted.items()):
+            await scan.store({"olderPoints": wanted if spans.oldest is not None else None})

@@ -1,0 +1,65 @@
+"""The steps that keep an archive in order: rotations of its root key, summaries, and entries in the audit log."""
+
+from __future__ import annotations
+
+from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
+from sluice.archive.errors import BucketRefusedError
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.archive.vault_root_key import rotate_on_request
+from sluice.journal.audit_entries import AuditEntry, AuditFact
+from sluice.plan.times import format_ms
+
+
+async def rotate_root_key(scan: ArchiveScan) -> None:
+    """Step: bring all keyrings under a newly confirmed key, or under a new version of Vault's. No pack changes."""
+    keyrings, archive = scan.repository.keyrings, scan.archive
+    root, before = keyrings.root_key.name, archive.status.root_key
+    if before == root != await keyrings.read_root():  # Kubernetes or the bucket was restored from before a rotation
+        before = None
+        await scan.store({"rootKey": None})
+    request = archive.annotations.get(ROTATE_ANNOTATION) if archive.spec.encryption.vault else None
+    is_requested = bool(request) and request != archive.status.rotated
+    if before == root and not is_requested:
+        return
+    if request and is_requested:
+        version = await rotate_on_request(scan, request, archive.annotations.get(ASKED_BY[ROTATE_ANNOTATION]))
+        message = (
+            f"all keyrings are now encrypted with version {version} of the transit key."
+            f" {await _delete_former_keyrings(scan)}"
+        )
+        scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
+    elif before is not None or await keyrings.list_roots() != {root}:
+        await keyrings.rewrap()
+        message = f"all keyrings are now encrypted with the root key {root}. {await _delete_former_keyrings(scan)}"
+        detail = {"message": message, "archiveId": archive.status.archive_id}
+        await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, detail, f"{archive.generation}/{request}"))
+        scan.context.events.publish(archive, "Normal", AuditFact.ROOT_KEY_ROTATED.value, message, action="Archive")
+    await scan.context.events.flush()  # once the status is stored, no later operator repeats the Event
+    await scan.store({"rootKey": root, "rotated": request or archive.status.rotated})
+
+
+async def _delete_former_keyrings(scan: ArchiveScan) -> str:
+    """Delete the keyrings that the former root key opens, as far as possible, and say what is left."""
+    try:
+        until = await scan.repository.keyrings.delete_former()
+    except BucketRefusedError as error:
+        return f"The old root key can still decrypt the old keyrings, which Sluice can't delete: {error}"
+    if until is None:
+        return "The old keyrings are deleted"
+    return f"The old root key can decrypt the old keyrings until their lock ends at {format_ms(until)}"
+
+
+async def write_summaries(scan: ArchiveScan) -> None:
+    """Step: summarize new commits, so that readers needn't read each."""
+    await scan.repository.catalog.summarize()
+
+
+async def audit_last_commit(scan: ArchiveScan) -> None:
+    """Step: once a day, write the last commit's hash to the audit log, where an auditor can hold the bucket to it."""
+    head, archive_id = scan.repository.catalog.head, scan.archive.status.archive_id
+    if head is not None:
+        message = f"archive {archive_id} has commit {head.number} with the hash {head.digest}"
+        detail = {"message": message, "archiveId": archive_id, "commit": head.number, "hash": head.digest}
+        entry = AuditEntry(AuditFact.COMMIT_SEEN, detail, f"{scan.context.clock():%Y-%m-%d}")
+        if scan.context.audit.is_unwritten(scan.archive, entry):
+            await scan.try_audit(entry)

@@ -1,0 +1,150 @@
+"""The steps that add and destroy versions of a root key in Vault, and tell users to back it up.
+
+No keyring moves to a version before the audit log, an Event and the status have told of it. What is to be destroyed,
+and when, is in the index keyring, so it survives a restart and the loss of the status.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from datetime import datetime
+
+from sluice.api.archive import TransitKeyVersion
+from sluice.archive.errors import ArchiveKeyError, KeyManagerUnreachableError
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.journal.audit_entries import AuditEntry, AuditFact
+from sluice.plan.archive.reencryption_schedule import find_erasure_deadline
+from sluice.plan.archive.vault_key_version_schedule import plan_versions
+from sluice.plan.times import format_ms, format_time
+
+
+async def measure_rotation(scan: ArchiveScan) -> None:
+    """Step: set the metric of the alert that asks for a new backup."""
+    archive, metrics = scan.archive, scan.context.metrics
+    newest = archive.status.transit_key
+    series = {} if newest is None else {(archive.namespace, archive.name): newest.added_at.timestamp()}
+    metrics.replace(archive.key, metrics.archive_key_rotation, dict(series.items()))
+
+
+def find_due_time(scan: ArchiveScan, hashes: Collection[str], rewrite: datetime) -> int:
+    """The time by which the keys have to be destroyed that the Job from ``rewrite`` on replaces for these Erasures."""
+    erasures, archive_id = scan.context.index.list("Erasure"), scan.repository.identity.archive_id
+    return int(find_erasure_deadline(erasures, hashes, archive_id, rewrite, scan.context.clock()).timestamp()) * 1000
+
+
+async def destroy_dropped_keys(scan: ArchiveScan) -> None:
+    """Step: add the versions that foreseen destructions need, and carry out the destruction whose time has come.
+
+    It comes before the steps that drop keys, so that none is dropped in the middle of an interrupted destruction.
+    """
+    keyrings, archive_id = scan.repository.keyrings, scan.repository.identity.archive_id
+    if not keyrings.root_key.can_destroy:
+        return
+    in_use, destruction = await keyrings.read_destruction()
+    erasure, state = None, scan.archive.status.erasures
+    if state is not None and state.after is not None:
+        erased = scan.repository.catalog.amendments.erased[state.done : state.due]
+        erasure = state.after, find_due_time(scan, {each.erasure for each in erased}, state.after)
+    needed = plan_versions(in_use, destruction, erasure)
+    now_ms = scan.context.archives.read_clock_ms()
+    is_due = destruction.start_ms is not None and (now_ms >= destruction.start_ms or in_use > destruction.version)
+    if not needed:
+        return
+    try:
+        newest = await keyrings.root_key.read_newest_version(archive_id)
+    except KeyManagerUnreachableError:
+        if is_due or max(needed) > _find_announced(scan, in_use):
+            raise
+        return  # Nothing has to be done now. A longer outage is reported when the archive is opened again.
+    await _notice_restored_vault(scan, in_use, newest)
+    for version, start_ms in sorted(needed.items()):
+        while newest < version:
+            newest = await keyrings.root_key.rotate(archive_id)
+        if version > _find_announced(scan, in_use):
+            message = (
+                f"Sluice added version {version} to the transit key. To destroy old encryption keys, it will"
+                f" re-encrypt all keyrings with this version at {format_ms(max(start_ms, now_ms))}, or earlier if"
+                " another Erasure requires it. Back up Vault before then, because backups without this version will no"
+                " longer be able to decrypt the archive"
+            )
+            await _announce(scan, version, message, None)
+    if is_due:
+        await _destroy_versions(scan, max(in_use, destruction.version + 1))
+
+
+async def rotate_on_request(scan: ArchiveScan, request: str, who: str | None) -> int:
+    """Move all keyrings to a new version, and return it. Nothing waits for a backup: the former may have leaked."""
+    keyrings, told = scan.repository.keyrings, scan.archive.status.transit_key
+    root_key, archive_id = keyrings.root_key, scan.repository.identity.archive_id
+    in_use, destruction = await keyrings.read_destruction()
+    version = await root_key.read_newest_version(archive_id)
+    if told is None or (told.request, told.version) != (request, version):
+        version = await root_key.rotate(archive_id)
+        for skipped in range(_find_announced(scan, in_use) + 1, version):  # as when the operator died after rotating
+            await _report(
+                scan,
+                AuditFact.ROOT_KEY_ROTATED,
+                skipped,
+                f"Sluice added version {skipped} to the transit key, but doesn't use this version",
+            )
+        message = (
+            f"Sluice added version {version} to the transit key as requested, and is re-encrypting all keyrings with"
+            " it. Back up Vault now, because backups without this version can't decrypt the archive"
+        )
+        await _announce(scan, version, message, request, {"by": who} if who else {})
+    await (_destroy_versions(scan, version) if destruction.version else keyrings.rewrap(version))
+    return version
+
+
+async def _notice_restored_vault(scan: ArchiveScan, in_use: int, newest: int) -> None:
+    """Forget a version that Vault has lost in a restore from a backup, so that it is added before the next backup."""
+    if newest < in_use:
+        raise ArchiveKeyError(
+            f"Vault doesn't have version {in_use} of the root key. Use the address of the active Vault server, or"
+            " restore a newer backup of Vault"
+        )
+    if (told := scan.archive.status.transit_key) is not None and told.version > newest:
+        archive_id, added = scan.repository.identity.archive_id, format_time(told.added_at)
+        message = (
+            f"Vault has lost version {told.version} of the transit key, which was added at {added}, so Sluice is"
+            " adding it again. Back up Vault, because earlier backups contain a different key under that version"
+            " number, or no key"
+        )
+        facts = {"message": message, "archiveId": archive_id, "version": told.version}
+        await scan.try_audit(AuditEntry(AuditFact.ROOT_KEY_ROTATED, facts, f"{archive_id}/{told.version}/{added}"))
+        await scan.store({"transitKey": None})
+
+
+def _find_announced(scan: ArchiveScan, in_use: int) -> int:
+    told = scan.archive.status.transit_key
+    return max(in_use, told.version if told else 0)
+
+
+async def _announce(
+    scan: ArchiveScan, version: int, message: str, request: str | None, detail: Mapping[str, str] | None = None
+) -> None:
+    await _report(scan, AuditFact.ROOT_KEY_ROTATED, version, message, detail)
+    told = TransitKeyVersion(version=version, added_at=scan.context.clock().replace(microsecond=0), request=request)
+    await scan.store({"transitKey": {"request": None, **told.manifest()}})
+    await measure_rotation(scan)
+
+
+async def _destroy_versions(scan: ArchiveScan, version: int) -> None:
+    keyrings = scan.repository.keyrings
+    await keyrings.destroy_versions(version)
+    message = (
+        f"all keyrings are now encrypted with version {version} of the transit key. Sluice has destroyed the older "
+        "versions, which gave access to the keys of erased, expired or re-encrypted records"
+    )
+    await _report(scan, AuditFact.ROOT_KEY_VERSIONS_DESTROYED, version, message)
+    await keyrings.complete_destruction(version)
+
+
+async def _report(
+    scan: ArchiveScan, fact: AuditFact, version: int, message: str, detail: Mapping[str, str] | None = None
+) -> None:
+    archive_id = scan.repository.identity.archive_id
+    facts = {"message": message, "archiveId": archive_id, "version": version, **(detail or {})}
+    await scan.try_audit(AuditEntry(fact, facts, f"{archive_id}/{version}"))
+    scan.context.events.publish(scan.archive, "Normal", fact.value, message, action="Archive")
+    await scan.context.events.flush()  # once the caller has stored its progress, no later operator repeats the Event

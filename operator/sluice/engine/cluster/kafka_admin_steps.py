@@ -1,0 +1,132 @@
+"""The part of a cluster's reconciliation that talks to Kafka: voters, settings, disks, elections and features."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.failover import Failover
+from sluice.api.objects import Cluster, Key
+from sluice.api.placement import Transfer
+from sluice.api.reasons import Reason
+from sluice.engine.archive.writer import ARCHIVE_WORKERS
+from sluice.engine.cluster import disruption_budget
+from sluice.engine.cluster.controllers import settle_votes
+from sluice.engine.cluster.disk_metrics import DiskMonitor
+from sluice.engine.cluster.dynamic_config import apply_dynamic_config
+from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
+from sluice.engine.cluster.kafka_response_cache import KafkaSnapshot
+from sluice.engine.cluster.objects import ClusterObjects, record_identity
+from sluice.engine.cluster.step_values import KafkaView, ObservedCluster
+from sluice.engine.cluster.upgrade.feature_levels import finalise_features
+from sluice.engine.cluster.upgrade.restarts import kafka_state
+from sluice.engine.probe.prober import ProbeTargets
+from sluice.engine.replay.identity import REPLAY_WORKERS
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.errors import ClusterNotReadyError
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.orphaned_principals import OrphanedAccess
+from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.cluster import identity
+from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.replicas import broker_removal_and_transfers
+
+BRIEF_OUTAGE: Final = timedelta(seconds=10)
+"""Time without an answer of Kafka after which a cluster whose nodes all run is no longer ready: electing a controller
+takes a moment."""
+SILENCE: Final = timedelta(minutes=1)
+"""Time without an answer of Kafka after which a node that still runs is restarted without asking it."""
+
+
+class RunningKafka:
+    """Reconciles the state inside Kafka for managed clusters, and remembers since when Kafka doesn't answer."""
+
+    def __init__(self, context: Context, probing: ProbeTargets) -> None:
+        self._context = context
+        self._probing = probing
+        self._disks = DiskMonitor(context)
+        self._leftovers = [OrphanedCredentials(context, kind) for kind in (REPLAY_WORKERS, ARCHIVE_WORKERS)]
+        self._orphans = OrphanedAccess(context)
+        self._silent_since: dict[Key, datetime] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered of a deleted cluster."""
+        self._disks.forget(key)
+        for leftovers in self._leftovers:
+            leftovers.forget(key)
+        self._orphans.forget(key)
+        self._silent_since.pop(key, None)
+
+    async def sync(self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster) -> KafkaView:
+        """Read Kafka's state, and update voters, broker config and feature levels, for as long as Kafka answers."""
+        view = KafkaView(observed.identity, observed.away, notes=self._orphans.recall_notes(cluster))
+        if not any(node.broker and node.health is NodeHealth.READY for node in observed.view.nodes):
+            self._disks.clear_metrics(cluster.key)
+            return view
+        began = self._context.clock()
+        try:
+            admin = await self._context.clusters.admin_of(cluster.key)
+            description, quorum = await asyncio.gather(admin.describe_cluster(), admin.describe_quorum())
+            serving = {broker.id for broker in description.active_brokers}
+            away, gone = self._absences(cluster, objects, observed, serving)
+            snapshot = KafkaSnapshot(admin)
+            view = replace(view, description=description, snapshot=snapshot, away=away, gone=gone)
+            if not view.identity.bootstrapped and identity.is_quorum_complete(view.identity, quorum):
+                known = await record_identity(objects, replace(view.identity, bootstrapped=True))
+                view = replace(view, identity=known)
+            if view.identity.bootstrapped:
+                votes = await settle_votes(objects, admin, observed.desired, quorum)
+                for change in votes.changes:
+                    self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
+                view, quorum = replace(view, votes=votes), votes.quorum
+            config = await apply_dynamic_config(self._context, cluster, admin, observed.desired.brokers, serving)
+            view = replace(view, rates=config.rates, problems=config.problems)
+            view = replace(view, misconfigured=config.unverified, warnings=config.warnings)
+            changing = observed.view.stale or observed.settling or (view.votes is not None and view.votes.waits)
+            if changing or await disruption_budget.needs_restart_gate(objects, snapshot, quorum):
+                view = replace(view, state=await kafka_state(snapshot, description, quorum))
+            view = replace(view, storage=await self._disks.measure(cluster, snapshot, serving))
+            elections = await run_unclean_elections(self._context, cluster, admin, description)
+            view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
+            former = [node.name for node in observed.desired.leftover]
+            unready = [node.name for node in observed.view.nodes if node.health is not NodeHealth.READY]
+            view = await finalise_features(
+                self._context, cluster, objects, admin, view, former, at_rest=observed.view.at_rest, unready=unready
+            )
+            for leftovers in self._leftovers:
+                await leftovers.sweep(cluster, admin)
+            await self._context.audit.check(cluster, admin)
+            view = replace(view, notes=await self._orphans.remove_due(cluster, admin))
+            self._silent_since.pop(cluster.key, None)
+        except (KafkaUnreachableError, ClusterNotReadyError) as error:
+            silence = self._context.clock() - self._silent_since.setdefault(cluster.key, began)
+            brief_outage = silence < BRIEF_OUTAGE and conditions.is_ready(cluster)
+            view = replace(view, unreachable=error.message, brief_outage=brief_outage, may_answer=silence < SILENCE)
+            self._disks.clear_metrics(cluster.key)
+        self._probing.update(cluster)
+        return view
+
+    def _absences(
+        self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, serving: set[int]
+    ) -> tuple[Mapping[int, str], frozenset[int]]:
+        """Brokers that don't serve, and those among them that have been waited for long enough."""
+        now, patience = self._context.clock(), (cluster.spec.failover or Failover()).patience
+        ready = [
+            member.ready_since
+            for member in observed.view.members
+            if member.node.broker and member.node.health is NodeHealth.READY
+        ]
+        up_since = min((since for since in ready if since is not None), default=None)
+        away = broker_removal_and_transfers.away_since(cluster.status.nodes, observed.desired.staying, serving, now)
+        # A broker that recovers its logs is coming back with its data. A replacement that has begun goes on.
+        coming = {
+            node.id
+            for node in cluster.status.nodes
+            if node.transfer is not Transfer.REPLACED
+            if node.name in objects.recoveries and objects.recoveries[node.name].is_worth_waiting_for(now)
+        }
+        return away, broker_removal_and_transfers.find_gone_brokers(away, up_since, patience, now) - coming

@@ -1,0 +1,186 @@
+"""Finds where an erased key may have been copied to, from ReplayJobs, ConsumerGroups, audit logs and ledgers."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass
+from typing import Any, Final
+
+from sluice.api.erasure import Copy
+from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of, with_source_topic
+from sluice.engine.erasure.stray_folders import find_stray_copies
+from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.audit import AuditLog
+from sluice.journal.audit_entries import AuditFact
+from sluice.journal.ledger import KnownReplay, Ledger, UnreadableEntry
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.erasure.archives import list_former_archives
+from sluice.plan.erasure.key_copy_locations import (
+    MOST_COPIES,
+    ClusterTopic,
+    CopyingReplay,
+    CopyRoute,
+    dead_letter_routes,
+    trace_copies,
+    truncate_copies,
+)
+
+logger = logging.getLogger(__name__)
+
+_READ_SECONDS: Final = 30.0
+"""Timeout for reading the audit log and the ledger of one cluster."""
+_AT_ONCE: Final = 4
+_OF_ARCHIVES: Final = (
+    AuditFact.ARCHIVE_CREATED,
+    AuditFact.TIMELINE_BEGUN,
+    AuditFact.ARCHIVE_TAKEN_OVER,
+    AuditFact.COMMIT_SEEN,
+)
+"""The audit entries which show that a Kafka was archived."""
+
+
+@dataclass(frozen=True)
+class _DeclaredRoutes:
+    """The routes from the erased topic that Kubernetes objects declare; ``names`` is from `_canonical_clusters`."""
+
+    start: ClusterTopic
+    clusters: list[Key]
+    names: Mapping[str, str]
+    replays: list[CopyingReplay]
+    of_groups: list[CopyRoute]
+
+
+def _read_declared(context: Context, erasure: Erasure) -> _DeclaredRoutes:
+    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+    same = _canonical_clusters(context, own)
+    names = {_name(cluster): _name(first) for cluster, first in same.items()}
+    replays = [replay for body in context.index.list("ReplayJob") for replay in _parse_replay(body, names)]
+    of_groups = [
+        way
+        for cluster, first in same.items()
+        for body in context.index.of_cluster(cluster, "ConsumerGroup")
+        for way in dead_letter_routes(body, _name(first))
+    ]
+    return _DeclaredRoutes(
+        ClusterTopic(_name(own), erasure.spec.topic), sorted(set(same.values())), names, replays, sorted(of_groups)
+    )
+
+
+def has_new_copies(context: Context, erasure: Erasure) -> bool:
+    """Whether cached objects name a copy of the key that the status doesn't list yet, and has room for."""
+    declared, known = _read_declared(context, erasure), {copy.where for copy in erasure.status.copies}
+    places = trace_copies(declared.start, declared.replays, None, declared.of_groups)
+    return len(erasure.status.copies) <= MOST_COPIES and any(copy.where not in known for copy in places)
+
+
+async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: bytes | None) -> list[Copy]:
+    """List the other places that may have the key, including each cluster whose past replays can't be read."""
+    declared, former = _read_declared(context, erasure), list[Copy]()
+
+    async def read(cluster: Key) -> list[CopyingReplay]:
+        async with asyncio.timeout(_READ_SECONDS):
+            _, admin = await context.clusters.connect_for_cleanup(cluster)
+            kinds = (AuditFact.PLANNED, AuditFact.STARTED, *_OF_ARCHIVES)
+            facts = await AuditLog(admin, context.fence).read_kinds(kinds)
+            if _name(cluster) == declared.start.cluster:
+                archived = [fact for fact in facts if fact["fact"] in _OF_ARCHIVES]
+                former.extend(list_former_archives(archived, _find_known_archives(context, erasure)))
+            return await _read_recorded(context, admin, _name(cluster), facts, declared, topic_id)
+
+    clusters, replays, unknown = declared.clusters, [*declared.replays], []
+    for cluster, answer in zip(clusters, await call_each(clusters, read, _AT_ONCE), strict=True):
+        if isinstance(answer, Exception):
+            logger.warning("%s: the replays of %s aren't known: %r", erasure.key, cluster, answer)
+            why = "Sluice couldn't read its audit log or ledger, so earlier replays into this cluster aren't listed"
+            unknown.append(Copy(where=str(cluster), why=why))
+        else:
+            replays += answer
+    strays = await find_stray_copies(context, _same_kafka(context, erasure), erasure.spec.topic)
+    traced = trace_copies(declared.start, replays, key, declared.of_groups)
+    return truncate_copies([*unknown, *former, *strays, *traced])
+
+
+def _same_kafka(context: Context, erasure: Erasure) -> list[Key]:
+    """The Erasure's MessagingCluster, and the others that lead to its Kafka."""
+    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+    return [cluster for cluster, first in _canonical_clusters(context, own).items() if first == own]
+
+
+def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
+    """The ids of the archives that `ErasureArchives` reaches, or reports by itself."""
+    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+    siblings = _same_kafka(context, erasure)
+    restore = ((context.index.get(own) or {}).get("status") or {}).get("restore") or {}
+    return {
+        *(archive.status.archive_id for cluster in siblings for archive in context.archives.of_cluster(cluster)),
+        *(entry.archive_id for entry in erasure.status.archives),
+        restore.get("archiveId") if "startTime" in restore else None,
+    }
+
+
+def _canonical_clusters(context: Context, own: Key) -> dict[Key, Key]:
+    """Map all MessagingClusters that point to the same Kafka to one of them, preferring ``own``."""
+    ids = {key_of(body): (body.get("status") or {}).get("clusterId") for body in context.index.list(own.kind)}
+    first: dict[object, Key] = {}
+    return {key: first.setdefault(ids.get(key) or key, key) for key in (own, *sorted(ids))}
+
+
+def _name(cluster: Key) -> str:
+    return f"{cluster.namespace}/{cluster.name}"
+
+
+def _parse_replay(body: Mapping[str, Any], names: Mapping[str, str]) -> Iterator[CopyingReplay]:
+    clusters = [names.get(_name(key), _name(key)) for key in clusters_of(body)]
+    spec, status = with_source_topic(body), body.get("status") or {}
+    begun = "startTime" in status and not spec.get("dryRun")
+    copying = begun or not (spec.get("dryRun") or "completionTime" in status)
+    if clusters:
+        yield CopyingReplay(_name(key_of(body)), clusters[0], clusters[-1], spec, begun, copying, exists=True)
+
+
+async def _read_recorded(
+    context: Context,
+    admin: KafkaAdmin,
+    here: str,
+    facts: Sequence[dict[str, Any]],
+    declared: _DeclaredRoutes,
+    topic_id: str,
+) -> list[CopyingReplay]:
+    """The past replays into a cluster, from its audit log. The ledger adds replays that the audit log has lost."""
+    names, start = declared.names, declared.start
+    begun = {fact["run"] for fact in facts if fact["fact"] == AuditFact.STARTED}
+    replays = []
+    for fact in facts:
+        if fact["fact"] == AuditFact.PLANNED and "source" in fact:
+            source, ran = fact.get("sourceCluster", here), fact["run"] in begun
+            replays.append(CopyingReplay(fact["job"], names.get(source, source), here, fact, ran, ran))
+    jobs, lost = {replay.job for replay in replays}, set[tuple[str, str]]()
+    async with aclosing(Ledger(admin, context.fence).find_replays([topic_id])) as entries:
+        async for entry in entries:
+            if isinstance(entry, UnreadableEntry):
+                raise ValueError(f"the ledger's entry {entry.key} can't be read")
+            if entry.begun and _job_name(entry) not in jobs:
+                lost |= {(_job_name(entry), target) for target in _target_ids(entry, topic_id)}
+    topics = {topic.id: name for name, topic in (await admin.describe_topics()).items()} if lost else {}
+    for job, target in sorted(lost):
+        if target in topics:
+            detail = {"source": {"topic": start.topic}, "target": {"topic": topics[target]}}
+            replays.append(CopyingReplay(job, start.cluster, here, detail))
+    return replays
+
+
+def _job_name(known: KnownReplay) -> str:
+    return "/".join(known.entry.key.split("/")[:2])
+
+
+def _target_ids(known: KnownReplay, topic_id: str) -> set[str]:
+    """Ids of the topics to which a replay in the ledger wrote records of the topic ``topic_id``."""
+    plan = known.entry.plan
+    target_ids = {route.target_id for route in plan.topics or () if route.source_id == topic_id}
+    if plan.source_topic_id == topic_id:
+        target_ids |= {plan.target_topic_id, *(route.target_id for route in plan.destinations or ())}
+    return {*target_ids, plan.dead_letter_topic_id or ""} if target_ids else set()

@@ -1,0 +1,141 @@
+"""Finds committed offsets that are out of range or in recreated topics, and moves idle groups back into range."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace
+
+from sluice.api.group import StartFrom
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.engine.group.offset_notices import notices_of, notify_once, publish_notice, record_notice
+from sluice.engine.group.start_positions import ACTIVE
+from sluice.engine.group.step_interface import GroupScan, ObservedGroup
+from sluice.engine.runtime.bulk import call_each, confirm_unchanged
+from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.rewind_positions import MARK
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group import offset_notices
+from sluice.plan.group.lag import assess_group_lag, describe_out_of_range
+from sluice.plan.group.lost_offsets import OffsetFinding, add_former_topic_ids
+from sluice.plan.group.offset_notices import new_notice
+from sluice.plan.group.snapshot import Positions
+from sluice.plan.group.start_positions import read_started_topics
+
+logger = logging.getLogger(__name__)
+
+
+async def check_positions(context: Context, scan: GroupScan, watched: float) -> dict[Key, Exception]:
+    """Warn of offsets that are out of range or in recreated topics, and move idle groups to the first record left.
+
+    Updates ``scan.observed``, and returns the errors. ``watched``: seconds for which this process has measured lag.
+    """
+    due = [observed async for observed in iterate_cooperatively(scan.groups) if _needs_check(scan, observed)]
+    checked = await call_each(due, lambda observed: _check(context, scan, observed, watched))
+    scan.observed |= {observed.key: observed for observed in checked if isinstance(observed, ObservedGroup)}
+    return {observed.key: error for observed, error in zip(due, checked, strict=True) if isinstance(error, Exception)}
+
+
+def _needs_check(scan: GroupScan, observed: ObservedGroup) -> bool:
+    status = observed.group.status
+    return (
+        observed.finding is not None
+        or not observed.committed.keys() <= observed.lags.keys()
+        or not all(lag.in_range for lag in observed.lags.values())
+        or any(
+            status.topic_ids.get(name, status.unstarted_topic_ids.get(name, topic.id)) != topic.id
+            or status.partitions.get(name) != len(topic.partitions)
+            for name in observed.group.spec.topics
+            if (topic := scan.topics.get(name)) is not None
+        )
+    )
+
+
+async def _check(context: Context, scan: GroupScan, observed: ObservedGroup, watched: float) -> ObservedGroup:
+    observed = await _keep_in_range(context, scan, observed, watched)
+    group, finding = observed.group, observed.finding
+
+    async def notify(reason: Reason, message: str | None, *, loss: bool = False) -> bool:
+        return message is not None and await notify_once(
+            context, group, new_notice(reason, message, scan.now, loss=loss)
+        )
+
+    if strays := _find_strays(scan, observed):
+        await notify(
+            Reason.POSITION_OUT_OF_RANGE, _describe(strays), loss=offset_notices.loses_records(strays, scan.ends)
+        )
+    history = add_former_topic_ids(read_started_topics(group, scan.cluster, scan.cluster_id, scan.topics), finding)
+    recreated = offset_notices.describe_recreated_topics(group.spec, scan.topics, history)
+    is_news = await notify(Reason.TOPIC_RECREATED, recreated)
+    is_news |= all(notice.message != recreated for notice in group.status.notices)  # published with the start position
+    if is_news and recreated and group.spec.snapshots is not None:
+        finding = finding or OffsetFinding(len(observed.committed))
+        observed = replace(observed, finding=replace(finding, message=finding.message or recreated))
+    members = observed.membership is not None and not observed.membership.empty
+    unset = offset_notices.warn_of_member_starts(
+        group.spec, scan.topics, history, observed.committed, scan.ends, members=members
+    )
+    await notify(Reason.START_NOT_SET, unset)
+    if others := sorted({place.topic for place in observed.committed} - {MARK.topic, *group.spec.topics}):
+        await notify(Reason.TOPICS_NOT_LISTED, offset_notices.describe_unlisted_topics(others))
+    return observed
+
+
+def _find_strays(scan: GroupScan, observed: ObservedGroup) -> Positions:
+    return {
+        place: observed.committed[place]
+        for place, lag in observed.lags.items()
+        if not lag.in_range and place in observed.committed and place in scan.ends
+    }
+
+
+def _describe(strays: Positions) -> str:
+    return describe_out_of_range(sorted({place.topic for place in strays}))
+
+
+async def _keep_in_range(context: Context, scan: GroupScan, observed: ObservedGroup, watched: float) -> ObservedGroup:
+    """Move offsets that are before a partition's start up to it. A client would apply ``auto.offset.reset`` there."""
+    group, name = observed.group, observed.id
+    strays = _find_strays(scan, observed)
+    behind = {place: offset for place, offset in strays.items() if offset < scan.ends[place].start}
+    if not behind or scan.read_only or group.spec.is_share or group.spec.start_position.from_ is StartFrom.CLIENT:
+        return observed
+    if observed.membership is None or not observed.membership.empty:
+        return observed
+
+    def is_being_rewound() -> bool:
+        return offset_notices.is_being_rewound(name, context.index.of_cluster(scan.cluster.key, "ReplayJob"))
+
+    if is_being_rewound():
+        return observed
+    if changed := (await confirm_unchanged(context, [group])).get(group.key):
+        raise changed
+    former = notices_of(context, group)
+    notice = offset_notices.moved_to_start_notice(behind, scan.ends, former, scan.now)
+    # After a commit that was refused, the status has the loss already, and no further try may count it again.
+    out_of_range = _describe(strays)
+    is_recorded = any(earlier.message == out_of_range and earlier.loss >= notice.loss for earlier in former)
+    if not is_recorded:
+        await record_notice(context, group, notice)
+        if not any(earlier.records and earlier.loss >= notice.loss for earlier in former):
+            publish_notice(context, group, notice)
+    # Since the scan, a short job or a Rewind may have committed, or the topic may have been deleted.
+    committed = (await scan.admin.each_group_offsets({name: None})).all()[name]
+    if is_being_rewound() or not behind.items() <= committed.items():
+        raise ChangedError(str(group.key))
+    starts = {place: scan.ends[place].start for place in behind}
+    try:
+        await scan.admin.alter_group_offsets(name, starts)
+    except KafkaRefusedError as error:
+        if error.code not in ACTIVE:
+            logger.warning(
+                "%s: couldn't move the committed offsets to the first remaining record: %s", group.key, error
+            )
+        return observed
+    if is_recorded:
+        await record_notice(context, group, notice)
+    lags = {**observed.lags, **{place: observed.lags[place]._replace(in_range=True) for place in starts}}
+    verdict = assess_group_lag(group, lags, scan.topics, watched)
+    return replace(observed, committed={**observed.committed, **starts}, lags=lags, verdict=verdict)

@@ -1,0 +1,56 @@
+"""Commits those positions of a restore again that no worker commits, since Kafka would let them expire."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.objects import Key
+from sluice.engine.restore.step import RESTORE_WORKERS, RestorePass
+from sluice.engine.workers.pods import list_worker_pods
+from sluice.journal.replay_positions import recommit_positions, renew_positions
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.restore.frozen_plan import RestorePlan
+from sluice.plan.restore.progress import Positions
+from sluice.plan.workers.pods import steady_workers
+
+_EVERY: Final = timedelta(hours=6)
+"""Kafka keeps offsets for days. A commit for a worker fences it, in case it has just started, so it has to be rare."""
+
+
+class IdlePositionKeeper:
+    """Keeps the positions of workers that are done, have failed, are stopped, or can't start."""
+
+    def __init__(self) -> None:
+        self._last_looks: dict[Key, tuple[datetime, Mapping[TopicPartition, int]]] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered of a cluster's positions."""
+        self._last_looks.pop(key, None)
+
+    async def keep_alive(self, current: RestorePass, plan: RestorePlan, positions: Positions) -> None:
+        """Commit again if that is due. ``positions`` has all partitions with records."""
+        context, key, now = current.context, current.cluster.key, current.context.clock()
+        looked_at, before = self._last_looks.get(key, (None, {}))
+        if looked_at is not None and abs(now - looked_at) < _EVERY:
+            return
+        if looked_at is not None:
+            ranges = plan.ranges
+            done = {place: positions[place] for place, (_, end) in ranges.items() if positions[place].offset >= end}
+            await recommit_positions(current.admin, current.run_name, done)
+            unfinished: dict[int, list[TopicPartition]] = defaultdict(list)
+            for place, shard in plan.assign_shards().items():
+                if place not in done:
+                    unfinished[shard].append(place)
+            pods = await list_worker_pods(context.kube, key.namespace, RESTORE_WORKERS.objects(current.cluster).job)
+            steady = steady_workers(pods, now)
+            idle = {
+                shard: places
+                for shard, places in unfinished.items()
+                if shard not in steady and all(positions[place].offset == before.get(place) for place in places)
+            }
+            if idle:
+                await renew_positions(current.admin, context.fence, current.run_name, idle)
+        self._last_looks[key] = now, {place: position.offset for place, position in positions.items()}

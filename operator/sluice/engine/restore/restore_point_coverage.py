@@ -1,0 +1,110 @@
+"""Reads from the catalog what an archive has of a restore point: its holes, its bytes, and what came later."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from sluice.archive.catalog import Catalog
+from sluice.archive.errors import ArchiveError, DamagedArchiveError
+from sluice.archive.points import assess_topic
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.engine.restore.step import JOURNAL, RestorePass
+from sluice.engine.runtime.errors import WaitingError
+from sluice.plan.archive.commits import GapCause, TopicAtPoint
+from sluice.plan.restore import missing_records_confirmation
+from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage, choose_topics, list_holes
+from sluice.plan.restore.progress import Positions
+from sluice.plan.restore.sizes import ArchivedBytes
+from sluice.plan.text import name_items
+
+_TOPICS_AT_ONCE: Final = 20
+
+
+async def read_coverage(catalog: Catalog, chosen: NumberedPoint, newest: NumberedPoint) -> dict[str, TopicCoverage]:
+    """The coverage of each topic that a restore of the ``chosen`` point has, by topic id."""
+    return {
+        topic.topic_id: await _read_topic(catalog, topic, newest.commit if topic.name in JOURNAL else chosen.commit)
+        async for topic in iterate_cooperatively(choose_topics(chosen.point, newest.point, JOURNAL), _TOPICS_AT_ONCE)
+    }
+
+
+async def _read_topic(catalog: Catalog, topic: TopicAtPoint, commit: int) -> TopicCoverage:
+    extents, latest = await catalog.extents(topic.topic_id, as_of=commit), await catalog.extents(topic.topic_id)
+    ranges = {
+        n: (start, end) for n, (start, end) in enumerate(zip(topic.starts, topic.ends, strict=True)) if start < end
+    }
+    if short := [n for n, (_, end) in ranges.items() if n not in extents or extents[n].end < end]:
+        raise DamagedArchiveError(
+            f"the archived records of {topic.name}-{short[0]} end before the restore point. Verify the archive, or"
+            " choose another restore point"
+        )
+    found = await assess_topic(catalog, commit, topic)
+    # Runs that begin before the range, or that later bases fill it with, are read only in part.
+    whole_runs = {n for n, (start, _) in ranges.items() if extents[n].start >= start and found.last_commit <= commit}
+    return TopicCoverage(
+        missing=found.missing,
+        may_lack_tombstones=any(gap.cause is GapCause.COMPACTED for n in ranges for gap in extents[n].gaps),
+        oldest_ms=found.min_ms,
+        later=sum(max(0, of.end - (topic.ends[n] if n < len(topic.ends) else 0)) for n, of in latest.items()),
+        archived={n: ArchivedBytes(size, is_exact=n in whole_runs) for n, size in found.sizes.items()},
+        damaged=found.damaged,
+        is_exact=found.is_exact,
+    )
+
+
+async def warn_of_lost_exactness(current: RestorePass, plan: RestorePlan, positions: Positions) -> list[str]:
+    """A warning about compacted topics that the plan took for exact, and that workers may have read from a later base.
+
+    They do so once the first copy has expired or is found damaged, and then no offset is missing. Topics that lack
+    offsets have another warning. The restore has all its records, so it doesn't wait for the bucket.
+    """
+    lacking = {
+        place.topic for place, position in positions.items() if position.counts.invalid or position.counts.expired
+    }
+    compacted = [topic for topic in plan.topics if (topic.is_compacted or topic.was_compacted) and not topic.is_journal]
+    if not (topics := [topic for topic in compacted if topic.is_exact and topic.name not in lacking]):
+        return []
+    archives, spec, inexact = current.context.archives, current.restore_from, []
+    try:
+        archive = archives.find(current.cluster.namespace, spec.archive.name)
+        catalog = (await archives.open(archive, missing_records_confirmation.list_allowed_objects(spec))).catalog
+        async for topic in iterate_cooperatively(topics, _TOPICS_AT_ONCE):
+            at_point = TopicAtPoint(topic.source_id, topic.name, topic.replicas, topic.config, topic.starts, topic.ends)
+            if not (await assess_topic(catalog, plan.commit, at_point)).is_exact:
+                inexact.append(topic.name)
+    except (ArchiveError, WaitingError) as error:
+        named = name_items("topic", [topic.name for topic in topics])
+        return [f"Sluice couldn't check that the archive still has an exact copy of the compacted {named}: {error}"]
+    if not inexact:
+        return []
+    return [
+        (
+            f"the archive's exact copy of the compacted {name_items('topic', inexact)} expired or was damaged after"
+            " the restore was planned. If the workers hadn't read it yet, keys that changed around or after the"
+            " restore point may be missing or have an older value, and deleted keys may have reappeared"
+        )
+    ]
+
+
+async def find_entry_for_holes(catalog: Catalog, plan: RestorePlan, known: Sequence[str]) -> str:
+    """The entry of ``allowMissing`` for a plan's holes: the first of the ``known`` that names them all, or a new one.
+
+    While a writer runs, the newest point moves faster than anybody can consent, and its holes shrink as Kafka deletes
+    old records. So the entry for an earlier point counts, as long as no other offset is missing.
+    """
+    holes = plan.holes or ()
+    for entry in known if holes else ():
+        if (number := missing_records_confirmation.parse_named_commit(entry)) is None:
+            continue
+        if entry == missing_records_confirmation.name_holes(plan.archive_id, number, holes):
+            return entry
+        is_earlier = catalog.amendments.expiry.first_commit <= number < plan.commit
+        if is_earlier and (point := (await catalog.read_commit(number)).point) is not None:
+            earlier = NumberedPoint(number, point)
+            named = list_holes(point.topics, await read_coverage(catalog, earlier, earlier))
+            if entry == missing_records_confirmation.name_holes(
+                plan.archive_id, number, named
+            ) and missing_records_confirmation.are_within(holes, named):
+                return entry
+    return missing_records_confirmation.name_holes(plan.archive_id, plan.commit, holes)

@@ -1,0 +1,135 @@
+"""The effects of deletion windows and minimum retentions (floors) on Topics that aren't being deleted."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from sluice.api.deleted_topic import RESTORE_ANNOTATION
+from sluice.api.floor import Floor
+from sluice.api.objects import DeletedTopic, Key, Topic
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.bulk import get_readable
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.steps import Reports
+from sluice.engine.topic.observation import find_ever_written
+from sluice.engine.topic.step_values import TopicScan
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.ownership import name_in_kafka
+from sluice.plan.restored_topics import NOT_RESTORED
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.topic.retention_classes import explain_remote_deletion
+from sluice.plan.window.deleted_topic import KIND, window_of
+from sluice.plan.window.lookup import (
+    DeletionWindows,
+    describe_missing_window,
+    describe_taken_topic,
+    explain_other_cluster,
+    find_open_window,
+    inherited_floors,
+    may_restore,
+    parse_windows,
+    with_claimed_name,
+    with_former_status,
+)
+from sluice.plan.window.minimum_retention import floors_of
+
+
+def find_claiming_topics(context: Context, cluster: Key, names: Iterable[str]) -> list[Mapping[str, Any]]:
+    """Bodies of the Topics that claim these topic names. A Topic that restores a deleted topic counts as its owner."""
+    bodies = context.index.claiming(cluster, "Topic", names)
+    windows = parse_windows(context.index.claiming(cluster, KIND, map(name_in_kafka, bodies)))
+    return [with_claimed_name(body, windows) for body in bodies]
+
+
+def with_restored_status(context: Context, cluster: Key, topics: Sequence[Topic]) -> list[Topic]:
+    """The Topics, where each that restores a topic from its deletion window gets the deleted Topic's status."""
+    windows, cluster_object = DeletionWindows(context.index.list(KIND)), get_readable(context, cluster)
+    return [with_former_status(topic, windows.of(cluster, kafka_name(topic), None), cluster_object) for topic in topics]
+
+
+async def add_restored_status(scan: TopicScan) -> None:
+    """Step: give each Topic that restores a deleted topic the status of the Topic that was deleted."""
+    scan.resources = with_restored_status(scan.context, scan.cluster.key, scan.resources)
+
+
+async def find_inherited_floors(
+    context: Context, cluster: Key, topic: TopicDescription, windows: DeletionWindows
+) -> list[Floor]:
+    """The minimum retentions that DeletedTopics remember for a topic, also from before a restore of its cluster."""
+    having = windows.with_floors(topic.name)
+    has_other_id = any(window.spec.topic_id != topic.id for window in having)
+    return inherited_floors(having, topic.id, await context.restores.read(cluster) if has_other_id else NOT_RESTORED)
+
+
+async def find_restored_topics(scan: TopicScan) -> None:
+    """Step: find the Topics whose statuses have the ids that their topics had before a restore from an archive."""
+    changed = {
+        topic.key: (topic.status.topic_id, found.id)
+        for topic in scan.resources
+        if (found := scan.observed[topic.key].topic) and topic.status.topic_id and topic.status.topic_id != found.id
+    }
+    restored = await scan.context.restores.read(scan.cluster.key) if changed else NOT_RESTORED
+    scan.restored = {key for key, (before, now) in changed.items() if restored.current_id(before) == now}
+
+
+async def add_floors_and_windows(scan: TopicScan) -> Reports:
+    """Step: record minimum retentions and deletion windows in the statuses; refuse topics that await deletion."""
+    context, cluster, topics = scan.context, scan.cluster, scan.resources
+    windows, now = DeletionWindows(context.index.list(KIND)), context.clock().replace(microsecond=0)
+    ready: list[Topic] = []
+    errors: dict[Key, Exception] = {}
+    leaving = [
+        description for topic in topics if (description := scan.observed[topic.key].topic) and _leaves_floor(topic)
+    ]
+    written = await find_ever_written(scan.admin, leaving)
+    for topic in topics:
+        description = scan.observed[topic.key].topic
+        known = windows.of(cluster.key, kafka_name(topic), description.id if description else None)
+        if (error := _find_refusal(context, topic, description, find_open_window(known))) is not None:
+            errors[topic.key] = error
+            continue
+        former = []
+        if description is not None and written.get(description.name) is not False:
+            is_same = description.id == (topic.status.topic_id or "") or topic.key in scan.restored
+            inherited = await find_inherited_floors(context, cluster.key, description, windows)
+            former = [*(topic.status.floors if is_same else ()), *inherited]
+        floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
+        refusals = (explain_remote_deletion(topic.spec, floor.class_, floor.at_least) for floor in floors)
+        if why := next(filter(None, refusals), None):
+            errors[topic.key] = UserError(
+                Reason.BELOW_FLOOR, f"{why}. Until then, Sluice doesn't change the topic in Kafka"
+            )
+        elif (floors, window) == (topic.status.floors, topic.status.deletion_window):
+            ready.append(topic)
+        else:
+            status = topic.status.model_copy(update={"floors": floors, "deletion_window": window})
+            ready.append(dataclasses.replace(topic, status=status))
+    scan.resources = ready
+    return errors
+
+
+def _leaves_floor(topic: Topic) -> bool:
+    named = topic.spec.retention.class_ if topic.spec.retention else None
+    return any(floor.left_at is None and floor.class_ != named for floor in topic.status.floors)
+
+
+def _find_refusal(
+    context: Context, topic: Topic, found: TopicDescription | None, window: DeletedTopic | None
+) -> Exception | None:
+    if window is None:
+        if found is None and topic.status.topic_name is None and RESTORE_ANNOTATION in topic.annotations:
+            return UserError(Reason.INVALID_SPEC, describe_missing_window(kafka_name(topic)))
+        return None
+    if (why := explain_other_cluster(window, topic)) is not None:
+        return UserError(Reason.IN_DELETION_WINDOW, why)
+    if may_restore(window, topic.namespace, topic.annotations):
+        context.enqueue(window.key)
+        message = (
+            f"Sluice is restoring topic {kafka_name(topic)}. If this takes a long time, see {KIND} {window.name} for "
+            "the reason"
+        )
+        return WaitingError(Reason.PROGRESSING, message)
+    return UserError(Reason.IN_DELETION_WINDOW, describe_taken_topic(window, topic.namespace))

@@ -1,0 +1,186 @@
+"""Counts of what fetched batches hold: writers, the partitions of their keys, and schema ids. It loads numpy."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import Final
+
+import numpy as np
+
+from sluice.api.choices import Partitioner
+from sluice.api.topic_verification import MAX_KEYS, MAX_SCHEMA_IDS, WriterKind
+from sluice.kafka.record_errors import CorruptBatchError, OversizeError
+from sluice.kafka.records.batch import RecordBatch, split_batches
+from sluice.kafka.records.codec import Ints, Mask
+from sluice.kafka.records.columns import BatchColumns, RecordColumns, TooMuchError, scan_columns
+from sluice.kafka.records.key_hashes import hash_for_partitions
+from sluice.kafka.records.records import ERASURE_HEADER, control_type
+from sluice.kafka.records.schema_id_framing import group_by_frame
+from sluice.plan.topic.full_scan import LogCounts
+from sluice.plan.topic.partitioners import HASHES, MOST_EVIDENCE, MisplacedKey, WriterTally
+
+_MOST_WRITERS: Final = 1000
+_RECORDS_TOGETHER: Final = 20_000
+_MOST_RECORDS: Final = 500_000
+"""Of one batch. Their columns take some 100 MB."""
+_MERGED_TOGETHER: Final = 200_000
+_EXAMPLES: Final = 5
+_ABORT: Final = 0
+_KEY: Final = np.dtype([("hash", np.int64), ("offset", np.int64), ("partition", np.int32), ("split", np.bool_)])
+
+
+class KeyPlaces:
+    """One place of each key, by 63 bits of its hashes. Beyond ``most`` keys, it keeps every second, and so on."""
+
+    def __init__(self, counts: LogCounts, most: int = MAX_KEYS) -> None:
+        self._counts, self._most = counts, most
+        self._known = np.zeros(0, _KEY)
+        self._new: list[np.typing.NDArray[np.void]] = []
+        self._waiting = 0
+
+    def add(self, hashes: Ints, partition: int, offsets: Ints) -> None:
+        """Note records of one partition."""
+        kept = self._is_kept(hashes)
+        rows = np.zeros(np.count_nonzero(kept), _KEY)
+        rows["hash"], rows["offset"], rows["partition"] = hashes[kept], offsets[kept], partition
+        self._new.append(rows)
+        self._waiting += len(rows) + 10  # an array's own size
+        if self._waiting > _MERGED_TOGETHER:
+            self.merge()
+
+    def _is_kept(self, hashes: Ints) -> Mask:
+        return hashes <= (2**63 - 1) // self._counts.one_key_in
+
+    def merge(self) -> None:
+        """Compare the new records with the known ones, and update the counts."""
+        rows, counts = np.concatenate([self._known, *self._new]), self._counts
+        self._known, self._new, self._waiting = np.zeros(0, _KEY), [], 0
+        rows = rows[np.argsort(rows["hash"], kind="stable")]
+        is_first = np.diff(rows["hash"], prepend=-1) != 0
+        known, key_of = rows[is_first], np.cumsum(is_first) - 1
+        elsewhere = np.flatnonzero(rows["partition"] != known["partition"][key_of])
+        elsewhere = elsewhere[~known["split"][key_of[elsewhere]]]
+        split, first = np.unique(key_of[elsewhere], return_index=True)
+        known["split"][split] = True
+        for key, row in zip(split[: _EXAMPLES - len(counts.split_examples)], elsewhere[first], strict=False):
+            earlier, other = ((int(place["partition"]), int(place["offset"])) for place in (known[key], rows[row]))
+            counts.split_examples.append((earlier, other))
+        while len(known) > self._most:
+            counts.one_key_in *= 2
+            known = known[self._is_kept(known["hash"])]
+        self._known, counts.keys, counts.split_keys = known, len(known), int(np.count_nonzero(known["split"]))
+
+
+class LogTally:
+    """Adds the committed records of one topic to ``counts``. Only a ``whole`` one remembers keys."""
+
+    def __init__(self, baseline: Partitioner, partitions: int, *, whole: bool = False, framed: bool = False) -> None:
+        self.counts = LogCounts(versions=(Counter(), Counter()) if framed else None)
+        self.keys = KeyPlaces(self.counts) if whole else None
+        self._baseline, self._partitions = HASHES.index(baseline), partitions
+
+    def add(
+        self, data: memoryview, aborted: Sequence[tuple[int, int]], partition: int | None, start: int, end: int
+    ) -> int:
+        """Count the records in ``[start, end)``, and return the offset after the last batch.
+
+        Without a ``partition`` they are an archive's, and only their versions count.
+
+        Raises:
+            CorruptBatchError: a batch can't be read.
+        """
+        where = "the archive" if partition is None else f"partition {partition}"
+        fetched = list(split_batches(data, where))
+        batches = [batch for batch in fetched if batch.base_offset < end]
+        for _, alike in groupby(_keep_committed(batches, aborted), lambda batch: batch.codec):
+            for some, columns in _open_batches(list(alike), where):
+                among = (columns.offsets >= start) & (columns.offsets < end)
+                if self.counts.versions is not None:
+                    self._count_versions(columns, among, self.counts.versions[partition is None])
+                if partition is not None:
+                    self.counts.records += int(np.count_nonzero(among))
+                    self._count_writers(some, columns, _drop_erasures(columns, among), partition)
+        return max(start, fetched[-1].next_offset) if fetched else start
+
+    def finish(self) -> None:
+        """Complete the counts of keys."""
+        if self.keys is not None:
+            self.keys.merge()
+
+    def _count_versions(self, columns: RecordColumns, among: Mask, versions: Counter[int | str | None]) -> None:
+        for group in group_by_frame(columns, among):
+            name = None if group.frame is None else group.frame.name
+            if name is None or name in versions or len(versions) < MAX_SCHEMA_IDS:
+                versions[name] += len(group.rows)
+            else:
+                self.counts.has_more_versions = True
+
+    def _count_writers(self, batches: Sequence[RecordBatch], columns: RecordColumns, rows: Ints, number: int) -> None:
+        offsets, keyed = columns.offsets[rows], columns.key_sizes[rows] > 0
+        hashes = np.stack([hash_for_partitions(columns, rows, partitioner) for partitioner in HASHES], 1)
+        misplaced = keyed & (hashes[:, self._baseline] % self._partitions != number)
+        if self.keys is not None:
+            self.keys.add(hashes[keyed, 0] << 32 | hashes[keyed, 1], number, offsets[keyed])
+        labels = np.array([2 * max(-1, batch.producer_id) + batch.transactional for batch in batches], np.int64)
+        labels = np.repeat(labels, np.diff(columns.firsts))[rows]
+        order = np.argsort(labels, kind="stable")
+        for own in np.split(order, np.flatnonzero(np.diff(labels[order])) + 1) if len(order) else ():
+            producer, is_transactional = divmod(int(labels[own[0]]), 2)
+            writer = self._find_writer(producer, bool(is_transactional), (number, int(offsets[own[0]])))
+            writer.records += len(own)
+            writer.keyed += int(np.count_nonzero(keyed[own]))
+            if len(odd := own[misplaced[own]]):
+                writer.example = writer.example if writer.misplaced else (number, int(offsets[odd[0]]))
+                writer.misplaced += len(odd)
+                lowest = odd[np.unique(hashes[odd, 0], return_index=True)[1][:MOST_EVIDENCE]]
+                new = (MisplacedKey(tuple(row), number) for row in hashes[lowest].tolist())
+                writer.evidence = sorted({*writer.evidence, *new})[:MOST_EVIDENCE]
+
+    def _find_writer(self, producer: int, is_transactional: bool, example: tuple[int, int]) -> WriterTally:
+        writers = self.counts.writers
+        kind = WriterKind.IDEMPOTENT if producer >= 0 else WriterKind.PLAIN
+        kind = WriterKind.TRANSACTIONAL if is_transactional else kind
+        named = producer if producer >= 0 and ((producer, kind) in writers or len(writers) < _MOST_WRITERS) else None
+        return writers.setdefault((named, kind), WriterTally(named, kind, example))
+
+
+def _keep_committed(batches: Sequence[RecordBatch], aborted: Sequence[tuple[int, int]]) -> Iterator[RecordBatch]:
+    """The batches with records, without markers and ``aborted`` transactions (producer id and first offset)."""
+    coming, aborting = sorted(aborted, key=lambda transaction: -transaction[1]), set[int]()
+    for batch in batches:
+        while coming and coming[-1][1] < batch.next_offset:
+            aborting.add(coming.pop()[0])
+        if batch.control and batch.records and control_type(batch) == _ABORT:
+            aborting.discard(batch.producer_id)
+        elif batch.records and not batch.control and not (batch.transactional and batch.producer_id in aborting):
+            yield batch
+
+
+def _open_batches(batches: Sequence[RecordBatch], where: str) -> Iterator[tuple[Sequence[RecordBatch], RecordColumns]]:
+    """The records of batches of one codec, in parts that fit in memory."""
+    records = sum(batch.records for batch in batches)
+    too_large = f"{where}, offset {batches[0].base_offset}: the batch is too large for the operator's memory"
+    if records <= (_RECORDS_TOGETHER if len(batches) > 1 else _MOST_RECORDS):
+        try:
+            columns = scan_columns(BatchColumns.of(batches), where)
+        except TooMuchError:
+            pass  # fewer at a time may fit
+        except CorruptBatchError as error:
+            raise CorruptBatchError(too_large if isinstance(error.__cause__, OversizeError) else str(error)) from error
+        else:
+            yield batches, columns
+            return
+    if len(batches) == 1:
+        raise CorruptBatchError(too_large)
+    yield from _open_batches(batches[: len(batches) // 2], where)
+    yield from _open_batches(batches[len(batches) // 2 :], where)
+
+
+def _drop_erasures(columns: RecordColumns, among: Mask) -> Ints:
+    """The rows ``among`` without the tombstones of Erasures, which go to each partition that has their key."""
+    kept = among.copy()
+    for row in np.flatnonzero(among & (columns.value_sizes < 0) & (columns.counts > 0)).tolist():
+        kept[row] = not columns.data.startswith(ERASURE_HEADER, int(columns.headers_at[row]))
+    return np.flatnonzero(kept)

@@ -1,0 +1,37 @@
+"""The kopf handlers that record who restores a topic, and who consents to a shorter retention."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, MutableMapping
+from typing import Any
+
+import kopf
+
+from sluice.api.base import GROUP, VERSION
+from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
+from sluice.handlers.admission import keep_annotation
+from sluice.plan.admission_of_request_annotations import annotations_of
+from sluice.plan.topic.requesters import CONSENTED_BY, record_consents
+
+
+@kopf.on.mutate(GROUP, VERSION, "topics", id="guard-topics", operations=["CREATE", "UPDATE"])
+async def guard(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
+    """Admission of a Topic: record who restores a deleted topic. Called only when these annotations change."""
+    record_restorer(body, kwargs["old"], kwargs["userinfo"], patch)
+
+
+@kopf.on.mutate(GROUP, VERSION, "topics", id="note-consents", operations=["CREATE", "UPDATE"])
+@kopf.on.mutate(GROUP, VERSION, "messagingclusters", id="note-consents", operations=["CREATE", "UPDATE"])
+async def note_consents(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
+    """Record who consents to a shorter retention. While no operator answers, the consent is accepted unrecorded."""
+    users = record_consents(body, kwargs["old"], kwargs["userinfo"].get("username", ""))
+    keep_annotation(body, patch, CONSENTED_BY, users)
+
+
+def record_restorer(
+    body: Mapping[str, Any], old: Mapping[str, Any] | None, userinfo: Mapping[str, Any], patch: MutableMapping[str, Any]
+) -> None:
+    """Record in an annotation who requested the topic's restore, and undo edits of that record."""
+    before, request = annotations_of(old), annotations_of(body).get(RESTORE_ANNOTATION)
+    by = before.get(RESTORED_BY) if request == before.get(RESTORE_ANNOTATION) else userinfo.get("username", "")
+    keep_annotation(body, patch, RESTORED_BY, None if request is None else by)

@@ -1,0 +1,143 @@
+"""The frames (`schema/framing.py`) of many records at once. A batch has few different ones."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from sluice.kafka.record_errors import CorruptBatchError
+from sluice.kafka.records.codec import ByteRanges, Ints, Mask
+from sluice.kafka.records.columns import RecordColumns
+from sluice.kafka.records.headers import header_prefix
+from sluice.schema.format_interface import MisfitError
+from sluice.schema.framing import GUID_MAGIC, KEY_HEADER, VALUE_HEADER, Frame, read_frame
+
+_MOST_PASSES: Final = 64
+"""Frames that are each compared with all remaining records. Any others are parsed one by one."""
+_WORD: Final = 8
+_MOST_LENGTH_BITS: Final = 35
+_DAMAGED: Final = "a record's headers extend past the end of the record"
+
+
+@dataclass(frozen=True, slots=True)
+class FrameGroup:
+    """Records (``rows``, ascending) with the same ``frame`` in the same place; None: they have no frame.
+
+    ``header``: where the frame is in a header, the range of that header's value, with the length before it.
+    """
+
+    frame: Frame | None
+    rows: Ints
+    payloads: ByteRanges
+    header: ByteRanges | None = None
+
+
+def group_by_frame(
+    columns: RecordColumns, among: Mask, *, indexed: bool = False, keys: bool = False, headers: bool = True
+) -> list[FrameGroup]:
+    """Group the values (or ``keys``) of the records ``among`` by their frames. Nulls are in no group.
+
+    ``indexed``: the frames are Protobuf's. ``headers``: a frame in a header counts, and before one in front.
+
+    Raises:
+        CorruptBatchError: headers that have to be read are damaged.
+    """
+    begins, sizes = (columns.keys, columns.key_sizes) if keys else (columns.values, columns.value_sizes)
+    data, ends, in_front = columns.data, begins + sizes, among & (sizes >= 0)
+    groups = []
+    if headers:
+        rows, lengths_at, values = _find_last_headers(columns, in_front, KEY_HEADER if keys else VALUE_HEADER)
+        in_front[rows] = False
+        for frame, _, some in _group(data, values, indexed):
+            header = ByteRanges(data, lengths_at[some], values.ends[some])
+            groups.append(FrameGroup(frame, rows[some], ByteRanges(data, begins, ends).of(rows[some]), header))
+    rows = np.flatnonzero(in_front)
+    for frame, size, some in _group(data, ByteRanges(data, begins[rows], ends[rows]), indexed):
+        groups.append(FrameGroup(frame, rows[some], ByteRanges(data, begins[rows[some]] + size, ends[rows[some]])))
+    return groups
+
+
+def _group(data: bytes, ranges: ByteRanges, indexed: bool) -> list[tuple[Frame | None, int, Ints]]:
+    """Each frame that begins some of the ranges, with its size and their indexes."""
+
+    def parse(at: int, end: int) -> tuple[Frame | None, int]:
+        try:
+            frame, after = read_frame(data, indexed=indexed, at=at, end=end)
+        except MisfitError:
+            return None, 0
+        return frame, after - at
+
+    begins, ends = ranges.begins, ranges.ends
+    labels = np.full(len(begins), -1)
+    label_of: dict[tuple[Frame | None, int], int] = {}
+    firsts = np.frombuffer(data, np.uint8)[np.minimum(begins, len(data) - 1)]
+    if (unframed := firsts > GUID_MAGIC).any():
+        labels[unframed] = label_of[None, 0] = 0
+    for _ in range(_MOST_PASSES):
+        if not len(rest := np.flatnonzero(labels < 0)):
+            break
+        at = int(begins[rest[0]])
+        found = parse(at, int(ends[rest[0]]))
+        same = rest[_begin_with(ranges.of(rest), data[at : at + found[1]])] if found[0] else rest[0]
+        labels[same] = label_of.setdefault(found, len(label_of))
+    rest = np.flatnonzero(labels < 0)
+    others = map(parse, begins[rest].tolist(), ends[rest].tolist())
+    labels[rest] = [label_of.setdefault(found, len(label_of)) for found in others]
+    by_label = np.split(np.argsort(labels, kind="stable"), np.cumsum(np.bincount(labels)))
+    return [(*found, some) for found, some in zip(label_of, by_label, strict=False)]
+
+
+def _begin_with(ranges: ByteRanges, prefix: bytes) -> Ints:
+    """Indexes of the ranges that begin with ``prefix``, which has at least four bytes."""
+    long = np.flatnonzero(ranges.sizes >= len(prefix))
+    if not len(long):
+        return long
+    # Whole numbers are compared several times as fast as strings. The last word may overlap the one before it.
+    width = _WORD if len(prefix) >= _WORD else _WORD // 2
+    words = np.ndarray(len(ranges.data) - width + 1, f"<u{width}", ranges.data, strides=(1,))
+    for at in (len(prefix) - width, *range(0, len(prefix) - width, width)):
+        long = long[words[ranges.begins[long] + at] == int.from_bytes(prefix[at : at + width], "little")]
+    return long
+
+
+def _find_last_headers(columns: RecordColumns, among: Mask, name: str) -> tuple[Ints, Ints, ByteRanges]:
+    """The records whose last header ``name`` isn't null, with the position of its value's length, and the value."""
+    found = np.full((3, len(columns)), -1)
+    data, wanted = columns.data, name.encode()
+    rows = np.flatnonzero(among & (columns.counts > 0))
+    if len(rows) and header_prefix(name) in data:
+        at, passed = columns.headers_at[rows], 0
+        while len(rows):  # the first header of all records, then the second, and so on
+            name_sizes, names = _read_lengths(data, at, columns.ends[rows])
+            lengths_at = names + np.maximum(name_sizes, 0)
+            sizes, values = _read_lengths(data, lengths_at, columns.ends[rows])
+            at = values + np.maximum(sizes, 0)
+            if (at > columns.ends[rows]).any():
+                raise CorruptBatchError(_DAMAGED)
+            named = _begin_with(ByteRanges(data, names, lengths_at), wanted)
+            named = named[name_sizes[named] == len(wanted)]
+            found[:, rows[named]] = lengths_at[named], values[named], sizes[named]
+            passed += 1
+            more = columns.counts[rows] > passed
+            rows, at = rows[more], at[more]
+    rows = np.flatnonzero(found[2] >= 0)
+    lengths_at, values, sizes = found[:, rows]
+    return rows, lengths_at, ByteRanges(data, values, values + sizes)
+
+
+def _read_lengths(data: bytes, at: Ints, ends: Ints) -> tuple[Ints, Ints]:
+    """The zigzag numbers at the positions ``at``, and the positions after them."""
+    view, numbers, after = np.frombuffer(data, np.uint8), np.zeros_like(at), at.copy()
+    unended: Ints | slice = slice(None)  # nearly all have one byte, and a slice needs no copies
+    for shift in range(0, _MOST_LENGTH_BITS, 7):
+        if (after[unended] >= ends[unended]).any():
+            break
+        byte = view[after[unended]].astype(np.int64)
+        numbers[unended] |= (byte & 0x7F) << shift
+        after[unended] += 1
+        if not (more := byte > 0x7F).any():
+            return (numbers >> 1) ^ -(numbers & 1), after
+        unended = np.arange(len(at))[unended][more]
+    raise CorruptBatchError(_DAMAGED)

@@ -1,0 +1,68 @@
+"""The limits for records that stay beyond ``keep``, since restore points need them or others in the same commits.
+
+Sluice promises that a record is gone by the end of its longest time in Kafka, the Archive's ``keep``, and four days. A
+first copy keeps that promise by itself, as no point needs it for longer. A base may not: it also has older records
+than the one that a point needs.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from sluice.api.duration import milliseconds
+from sluice.plan.archive.maximum_retention import SLACK_MS, TopicCeiling
+
+
+class CopyAge(NamedTuple):
+    """The time of the oldest record in some chunks of a topic."""
+
+    topic_id: str
+    name: str
+    base: bool
+    oldest_ms: int
+
+
+@dataclass(frozen=True)
+class StayLimits:
+    """The time of the oldest record that may stay.
+
+    Attributes:
+        of_bases: in bases, by topic id.
+        of_ceilings: in any copy of a topic with an ``atMost``, by name.
+        shares_packs: the root key opens a record as long as its pack stays, even for another topic. That is so
+            while locks keep former keyrings, and the root key can't be destroyed.
+    """
+
+    of_bases: Mapping[str, float] = field(default_factory=dict)
+    of_ceilings: Mapping[str, float] = field(default_factory=dict)
+    shares_packs: bool = False
+
+    def choose_too_old(self, ages: Iterable[CopyAge]) -> set[str] | None:
+        """The topic ids for which commits with these copies may not stay; None if they may stay for no topic."""
+        too_old = set()
+        for age in ages:
+            if age.oldest_ms < self.of_ceilings.get(age.name, 0):
+                if self.shares_packs:
+                    return None
+                too_old.add(age.topic_id)
+            elif age.base and age.oldest_ms < self.of_bases.get(age.topic_id, 0):
+                too_old.add(age.topic_id)
+        return too_old
+
+
+def plan_stay_limits(
+    now_ms: int, keep: str, in_kafka: Mapping[str, float], ceilings: Mapping[str, TopicCeiling], *, shares_packs: bool
+) -> StayLimits:
+    """``in_kafka`` has the longest time that Kafka keeps a record, by topic id, and ``ceilings`` are by name."""
+    return StayLimits(
+        {topic_id: now_ms - milliseconds(keep) - longest for topic_id, longest in in_kafka.items()},
+        {
+            # A topic that may not be archived any more is promised to go at the end of keep.
+            name: math.inf if ceiling.explain_refusal(keep) else now_ms - milliseconds(ceiling.at_most) + SLACK_MS
+            for name, ceiling in ceilings.items()
+        },
+        shares_packs,
+    )

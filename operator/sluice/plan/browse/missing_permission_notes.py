@@ -1,0 +1,57 @@
+"""Notes on what a view lacks because a right is missing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from sluice.plan.browse.user_acls import KafkaRight, UserAcls
+from sluice.plan.browse.user_combination import MOST_USERS
+from sluice.plan.text import format_count, join_some, name_items
+
+ADD_RIGHTS: Final = "To see more, add the missing permissions to the ACLs of a User."
+
+
+def as_sentence(text: str) -> str:
+    """The text with a capital letter at its start and a full stop at its end."""
+    return text[:1].upper() + text[1:] + ("" if text.endswith((".", "?")) else ".")
+
+
+def describe_denial(identity: str | None, right: KafkaRight, effects: Sequence[str], *, is_cut: bool = False) -> str:
+    """A missing right, and its ``effects`` on the view.
+
+    Args:
+        identity: the credentials that the person has named; None if Sluice has chosen the Users.
+        is_cut: whether there were too many Users to ask them all.
+    """
+    if identity is not None:
+        cause = f"{identity} is missing the permission {right.describe_lack()}"
+    elif is_cut:
+        cause = f"none of the Users that Sluice tried has the permission {right}"
+    else:
+        cause = f"none of the Users that you can use has the permission {right}"
+    return f"{cause}, so {', and '.join(effects)}" if effects else cause
+
+
+def recommend_users(namespace: str, users: Sequence[UserAcls], right: KafkaRight) -> str | None:
+    """Advice for a person whose ``--user`` lacks a right that these Users have, on all of its names or on some."""
+    names, topics = sorted(right.names or ()), sorted(right.topics or ())
+    for user in users:
+        own, of_topics = user.cover(right.operation, right.resource, names), user.cover("Describe", "Topic", topics)
+        if (own.possible.bit_count(), of_topics.possible.bit_count()) == (len(names), len(topics)):
+            return f"User {namespace}/{user.name} has that permission: choose it with --user"
+    others = name_items("User", [f"{namespace}/{user.name}" for user in users], "have")
+    return f"{others} that permission on some of those resources" if users else None
+
+
+def describe_obstacles(obstacles: Sequence[str]) -> str:
+    """The reasons that Users which would show more can't be used."""
+    return f"{format_count(len(obstacles), 'User')} with more permissions can't be used: {join_some(obstacles)}"
+
+
+def describe_left_out_users(count: int) -> str:
+    """The note of a view for which there are too many Users."""
+    return (
+        f"Sluice combines the views of at most {MOST_USERS} Users, and skipped {count:,} more. To see everything, "
+        "create one User with permissions for all topics and groups"
+    )

@@ -1,0 +1,110 @@
+"""Whether trouble in an upgrade is the fault of the new revision. Only then is the upgrade rolled back.
+
+The rule: trouble isn't the revision's fault if the revision can't have caused it, if the node has run with the revision
+and now only lacks a place to run, or if nodes without the revision have the same trouble. A rollback would restart
+every upgraded node, and help none. So the upgrade waits.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Final
+
+from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth
+from sluice.plan.cluster.upgrade.pod_start_failures import Obstacle
+from sluice.plan.cluster.upgrade.soak import UpgradeNode
+
+_TOGETHER: Final = timedelta(minutes=1)
+"""Two nodes that crash within this time are taken to have the same cause."""
+_TRIED_AFTER: Final = timedelta(days=1)
+"""After a node has had a revision for so long, a single crash says little about it. Any node crashes now and then."""
+_NO_PLACE: Final = frozenset({Obstacle.DISK, Obstacle.POD, Obstacle.PLACEMENT})
+
+
+@dataclass(frozen=True)
+class Surroundings:
+    """The cluster around an upgraded node.
+
+    Attributes:
+        started: ids of the upgraded nodes that have been ready with the new revision.
+        lagging: ids of the nodes that haven't caught up with the others.
+        is_soaking: the upgraded nodes have to pass a soak before the upgrade goes on.
+    """
+
+    members: Sequence[UpgradeNode]
+    kafka: KafkaState | None
+    started: Collection[int] = ()
+    lagging: Collection[int] = ()
+    is_soaking: bool = False
+
+    @property
+    def unchanged(self) -> list[UpgradeNode]:
+        """The nodes that still run their last proven revision."""
+        return [member for member in self.members if member.proven]
+
+
+def find_outside_cause(member: UpgradeNode, around: Surroundings) -> str | None:
+    """The thing that an unready or lagging upgraded node waits for; None if the revision may be the cause."""
+    if member.obstacle is not None:
+        return None if _has_caused(member.obstacle, member, around) else member.obstacle.value
+    if _lacks_quorum(member, around):
+        return "the controller quorum"
+    if member.ready and any(other.ready and other.node.id in around.lagging for other in around.unchanged):
+        return "replication, which is also lagging on nodes that aren't upgraded"
+    return None
+
+
+def is_crash_excused(member: UpgradeNode, around: Surroundings) -> bool:
+    """Whether the latest end of an upgraded node's container has a cause other than the revision."""
+    if member.ended_at is None:
+        return False
+    # The progress deadline tells whether a node that the startup probe has stopped is slow, or hangs.
+    if member.start_timed_out or (not member.ready and _lacks_quorum(member, around)):
+        return True
+    # A node that keeps crashing still fails the upgrade, by its interruptions or the progress deadline.
+    if not around.is_soaking and member.since is not None and member.ended_at - member.since > _TRIED_AFTER:
+        return True
+    return any(other.ended_at and abs(other.ended_at - member.ended_at) <= _TOGETHER for other in around.unchanged)
+
+
+def list_disturbances(members: Sequence[UpgradeNode], kafka: KafkaState | None) -> list[str]:
+    """The reasons not to blame the revision for bad measurements: the remaining nodes do an absent node's work.
+
+    An idle node has no work left. But it keeps its replicas of the probe, whose writes fail if too few others remain.
+    """
+    partitions = kafka.partitions if kafka is not None else ()
+    missed = {broker for part in partitions if len(part.isr) < part.min_isr for broker in part.replicas}
+    absent = [member.node for member in members if member.node.health is not NodeHealth.READY]
+    return [f"{node.name} isn't ready" for node in absent if not node.idle or node.id in missed]
+
+
+def _has_caused(obstacle: Obstacle, member: UpgradeNode, around: Surroundings) -> bool:
+    if obstacle not in member.possible_obstacles or member.node.id in around.started:
+        return False
+    shared = {other.obstacle for other in around.unchanged}
+    if obstacle is Obstacle.PLACEMENT:
+        # Other upgraded nodes that run prove nothing here: they may have taken the last room for larger pods. But one
+        # that has run and has no place now shows that machines have gone.
+        shared |= {other.obstacle for other in around.members if other.node.id in around.started}
+        return member.worked and shared.isdisjoint({Obstacle.PLACEMENT, Obstacle.POD})
+    is_proven = any(other.pool == member.pool and other.node.id in around.started for other in around.members)
+    return not is_proven and obstacle not in shared
+
+
+def _lacks_quorum(member: UpgradeNode, around: Surroundings) -> bool:
+    """Whether the controllers have no leader, and wouldn't have one if this node worked."""
+    if around.kafka is not None and around.kafka.quorum.leader is not None:
+        return False
+    others = [other for other in around.members if other.node.id != member.node.id]
+    controllers = [other for other in others if other.node.controller]
+    voters = len(controllers) + member.node.controller
+    majority = voters // 2 + 1
+    down = [other for other in controllers if other.node.health is not NodeHealth.READY]
+    if voters - sum(other.proven or other.obstacle in _NO_PLACE for other in down) < majority:
+        return True
+    # Enough other nodes run, and still Kafka doesn't work: as when the network between them fails.
+    is_suspect = member.node.controller and not all(other.proven for other in controllers)
+    has_broker = any(other.node.broker and other.node.health is NodeHealth.READY for other in others)
+    return not is_suspect and has_broker and len(controllers) - len(down) >= majority

@@ -1,0 +1,329 @@
+"""A replay's ``target.schema``: the map of schema ids, its refusals and its warnings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict
+from functools import lru_cache
+from typing import Final
+
+from sluice.api.choices import Framing, OnInvalid, SchemaFormat, VersionConversion
+from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_plan import SchemaMapping
+from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
+from sluice.cel.expressions import compile_cel_value
+from sluice.plan.replay.planning.migration_changes import (
+    LISTS,
+    MOST_LISTED_BYTES,
+    describe_difference,
+    find_changes,
+    limit_lists,
+    sort_differences,
+)
+from sluice.plan.replay.planning.plan_input import PlanInput
+from sluice.plan.replay.planning.target import is_cross_cluster
+from sluice.plan.schema.compatibility import hash_text
+from sluice.plan.text import format_count, join_some
+from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, SchemaDifference
+from sluice.schema.framing import KEY_HEADER, VALUE_HEADER
+from sluice.schema.record_schema_version_lookup import VersionFinder
+from sluice.schema.schema import Schema, Schemas, VersionMapping, compile_schema
+from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion
+
+_MOST_WARNINGS: Final = 5
+_LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
+_BY_EXPRESSION: Final = "To convert it with an expression, add an entry to spec.target.migrations"
+FoundIds = Mapping[tuple[bool, SchemaText], int | None]
+"""The ids under which the target's registry has schemas of the source, by whether they are of keys and by text."""
+
+
+def map_versions(
+    spec: ReplayJobSpec, source: Schema, target: Schema, found: FoundIds, *, shared_registry: bool
+) -> tuple[VersionMapping, ...]:
+    """The conversion of each version of the source's values and, if their ids change, of its keys."""
+    versions, there = VersionFinder(source).versions, VersionFinder(target)
+    if spec.target.schema_ is TargetSchema.TRANSLATE:
+        values = _translate(versions, there.versions, found, key=False)
+    else:
+        cels = {
+            (version.id, version.guid): migration.cel
+            for migration in spec.target.migrations or ()
+            for version in find_migrated_versions(migration, versions)
+        }
+        values = [
+            _build_mapping(
+                place, version, there.current, VersionConversion.EXPRESSION if cel else VersionConversion.RULES, cel=cel
+            )
+            for place, version in enumerate(versions)
+            for cel in [cels.get((version.id, version.guid))]
+        ]
+    keys = [] if shared_registry else _translate(source.key_versions, target.key_versions, found, key=True)
+    return (*values, *(keys if any((k.from_id, k.from_guid) != (k.to_id, k.to_guid) for k in keys) else ()))
+
+
+def _translate(
+    versions: Sequence[SchemaVersion], others: Sequence[SchemaVersion], found: FoundIds, *, key: bool
+) -> list[VersionMapping]:
+    by_text, by_id = (
+        {hash_text(version.text): version for version in others},
+        {version.id: version for version in others},
+    )
+    own = {
+        (version.id, hash_text(version.text)): version for version in others
+    }  # of equal texts, the same id comes first
+    mappings = []
+    for place, version in enumerate(versions):
+        text = hash_text(version.text)
+        same = own.get((version.id, text)) or by_text.get(text)
+        if (key, version.text) in found:
+            same = by_id.get(found[key, version.text])
+        mappings.append(
+            _build_mapping(place, version, same, VersionConversion.ID if same else VersionConversion.INVALID, key=key)
+        )
+    return mappings
+
+
+def _build_mapping(
+    place: int,
+    old: SchemaVersion,
+    new: SchemaVersion | None,
+    by: VersionConversion,
+    cel: str | None = None,
+    key: bool = False,
+) -> VersionMapping:
+    to_id, to_guid = (new.id, new.guid) if new else (None, None)
+    return VersionMapping(old.number or place + 1, by.value, old.id, old.guid, to_id, to_guid, key, cel)
+
+
+def find_migrated_versions(migration: Migration, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
+    """The versions that a migration names."""
+    if migration.from_id is not None:
+        return [version for version in versions if version.id == migration.from_id]
+    return [version for place, version in enumerate(versions, 1) if (version.number or place) == migration.from_version]
+
+
+def list_schema_map(schemas: Schemas, topic_count: int = 1) -> list[SchemaMapping] | None:
+    """The mappings as a plan of so many topics shows them, with their effects. Their expressions are in the spec."""
+    lists = limit_lists(_list_changes(schemas), MOST_LISTED_BYTES // topic_count)
+    rows = ({name: value for name, value in asdict(mapping).items() if name != "cel"} for mapping in schemas.mappings)
+    return [SchemaMapping.model_validate(row | own) for row, own in zip(rows, lists, strict=True)] or None
+
+
+def _list_changes(schemas: Schemas) -> list[MigrationChanges]:
+    """The effects of each mapping on values."""
+    source, target = schemas.read_by, schemas.read_there
+    texts = {(version.id, version.guid): version.text for version in VersionFinder(source).versions} if source else {}
+    return [
+        find_changes(target.text, texts[mapping.from_id, mapping.from_guid], mapping.cel)
+        if target and mapping.by in (VersionConversion.RULES, VersionConversion.EXPRESSION)
+        else MigrationChanges()
+        for mapping in schemas.mappings
+    ]
+
+
+def restore_mappings(shown: Sequence[SchemaMapping], present: Sequence[VersionMapping]) -> tuple[VersionMapping, ...]:
+    """The mappings that a plan shows, with their expressions from the ``present`` ones of the same spec."""
+    cels = {(mapping.key, mapping.from_id, mapping.from_guid): mapping.cel for mapping in present}
+    return tuple(
+        VersionMapping(
+            **mapping.model_dump(mode="json", by_alias=False, exclude=set(LISTS)),
+            cel=cels.get((mapping.key, mapping.from_id, mapping.from_guid)),
+        )
+        for mapping in shown
+    )
+
+
+def describe_version(mapping: VersionMapping | SchemaMapping) -> str:
+    """A mapping's version of the source, such as "version 2 (id 7)"."""
+    name = f" (GUID {mapping.from_guid})" if mapping.from_guid else ""
+    name = name if mapping.from_id is None else f" (id {mapping.from_id})"
+    return f"{'key ' if mapping.key else ''}version {mapping.version}{name}"
+
+
+def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
+    """The reason that a replay can't translate or migrate the records of one topic, or None."""
+    if not spec.converts:
+        return None
+    source, target = observed.schemas.read_by, observed.schemas.read_there
+    if source is None or target is None:
+        return (
+            f"spec.target.schema needs the schema of {_name_topic(spec, target=source is not None)}, but"
+            " its cluster has no Topic object for it with a schema: set spec.schema of that Topic, and create another"
+            " ReplayJob"
+        )
+    if refusal := (
+        _explain_missing_ids(spec, source, target)
+        or _explain_lost_header(spec, target)
+        or _explain_bad_migrations(spec, source)
+        or _explain_refused_keys(spec, observed, source, target)
+    ):
+        return refusal
+    if spec.validation is not None and spec.validation.on_invalid is not OnInvalid.FAIL:
+        return None
+    lost = (text for verdict, text in _list_losses(spec, observed.schemas) if verdict is ChangeVerdict.BREAKING)
+    return next(
+        (
+            f"{text}. If the range contains no such records, or if you want to leave them out, {_LENIENT}"
+            for text in lost
+        ),
+        None,
+    )
+
+
+def _name_topic(spec: ReplayJobSpec, *, target: bool) -> str:
+    """The source or the target in words. Between clusters both often have the same name."""
+    if spec.source.topic == spec.target.topic:
+        return f"the {'target' if target else 'source'} cluster's topic {spec.source.topic}"
+    return f"topic {spec.target.topic if target else spec.source.topic}"
+
+
+def _explain_missing_ids(spec: ReplayJobSpec, source: Schema, target: Schema) -> str | None:
+    """A translation needs both topics' ids. A migration needs those that it writes, and those that Avro is read by."""
+    for topic, schema, needs_ids in (
+        (
+            _name_topic(spec, target=False),
+            source,
+            source.framing == Framing.CONFLUENT and source.format == SchemaFormat.AVRO,
+        ),
+        (_name_topic(spec, target=True), target, target.framing == Framing.CONFLUENT),
+    ):
+        is_named = schema.current.id is not None or schema.current.guid is not None
+        if not is_named and (needs_ids or spec.target.schema_ is TargetSchema.TRANSLATE):
+            return (
+                f"spec.target.schema: {spec.target.schema_} needs the schema ids of {topic}: set schemaId and"
+                " versions, or registry, in spec.schema of its Topic, with framing: Confluent"
+            )
+    return None
+
+
+def _explain_lost_header(spec: ReplayJobSpec, target: Schema) -> str | None:
+    removed = {*spec.headers.drop, *spec.headers.rename} if spec.headers else set()
+    for name, framing in ((VALUE_HEADER, target.framing), (KEY_HEADER, target.key_framing)):
+        if name in removed and framing == Framing.CONFLUENT:
+            return (
+                f"spec.headers removes {name}, but the replay writes the target's schema id to that header: don't "
+                "drop or rename it"
+            )
+    return None
+
+
+def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
+    versions, taken = VersionFinder(source).versions, set[tuple[int | None, str | None]]()
+    for number, migration in enumerate(spec.target.migrations or ()):
+        field = f"spec.target.migrations[{number}]"
+        names = {(version.id, version.guid) for version in find_migrated_versions(migration, versions)}
+        if not names:
+            why = "see status.schema of its Topic"
+            if not VersionFinder(source).listed:
+                why = f"without a list of ids, all values are treated as version {source.current.number or 1}"
+            return f"{field} doesn't match any version of the schema of topic {spec.source.topic}: {why}"
+        if names & taken:
+            return f"{field} refers to the same version as an earlier entry: remove one of them"
+        taken |= names
+    return explain_invalid_migration(spec)
+
+
+def explain_invalid_migration(spec: ReplayJobSpec) -> str | None:
+    """The reason that an expression in ``target.migrations`` is invalid, or None."""
+    for number, migration in enumerate((spec.target_ and spec.target_.migrations) or ()):
+        try:
+            compile_cel_value(migration.cel)
+        except ValueError as error:
+            return f"spec.target.migrations[{number}].cel isn't a valid CEL expression: {error}; correct it"
+    return None
+
+
+def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Schema, target: Schema) -> str | None:
+    if observed.shared_registry or Framing.CONFLUENT not in (source.key_framing, target.key_framing):
+        return None
+    if not source.key_versions or not target.key_versions:
+        topic = spec.target.topic if source.key_versions else spec.source.topic
+        named = _name_topic(spec, target=bool(source.key_versions))
+        return (
+            f"the schema ids in keys can't be translated, because the key schemas of {named} aren't known: set "
+            "spec.schema.keyFraming: Confluent and spec.schema.registry in its Topic, and register the keys' schemas "
+            f"in subject {topic}-key"
+        )
+    moves = any(mapping.key for mapping in observed.schemas.mappings)
+    if moves and spec.target.partitioning is not TargetPartitioning.BY_KEY:
+        return (
+            "keys have different schema ids in the target's registry, so producers there assign them to different "
+            "partitions: set spec.target.partitioning to ByKey"
+        )
+    return None
+
+
+def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[ChangeVerdict, str]]:
+    """The gravest difference of each version whose records may not arrive in the target as they are."""
+    for mapping, changes in zip(schemas.mappings, _list_changes(schemas), strict=True):
+        name = f"{describe_version(mapping)} of topic {spec.source.topic}"
+        if mapping.by == VersionConversion.INVALID:
+            remedy = "register it there or add it to spec.schema.versions, because a replay never registers schemas"
+            yield (
+                ChangeVerdict.BREAKING,
+                f"{_name_topic(spec, target=True)} doesn't have the schema of {name}: {remedy}",
+            )
+        elif changes.differences:
+            found, *others = sort_differences(changes.differences)
+            effect = "differs from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
+            text = f"{name} {effect} the schema of {_name_topic(spec, target=True)}: {describe_difference(found)}"
+            text += f" (and {format_count(len(others), 'more difference')})" if others else ""
+            yield found.verdict, text if mapping.cel else f"{text}. {_BY_EXPRESSION}"
+        if changes.dropped and changes.defaulted and mapping.cel is None:
+            dropped, defaulted = (join_some(list(dict.fromkeys(some))) for some in (changes.dropped, changes.defaulted))
+            text = f"{name} loses {dropped}, and gets a default for {defaulted}"
+            yield ChangeVerdict.NOTE, f"{text}: if fields were renamed, add an entry to spec.target.migrations"
+
+
+@lru_cache(1024)
+def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
+    """The gravest difference for a reader of ``writer``'s values, or None."""
+    if reader.format != writer.format:
+        return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is {writer.format}, not {reader.format}")
+    try:
+        differences = compile_schema(reader).compare(compile_schema(writer))
+    except ValueError as error:
+        return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is invalid: {error}")
+    return min(differences, key=lambda difference: list(ChangeVerdict).index(difference.verdict), default=None)
+
+
+def warn_of_unconverted_values(spec: ReplayJobSpec, source: SchemaText, target: SchemaText) -> list[str]:
+    """A warning if values are copied unchanged to a topic whose schema misreads them. This compiles both schemas.
+
+    JSON has its names in each value, so another JSON Schema may reject it, but can't misread it.
+    """
+    if source == target or source.format == target.format == SchemaFormat.JSON_SCHEMA:
+        return []
+    if (found := _compare(target, source)) is None or found.verdict is not ChangeVerdict.BREAKING:
+        return []
+    return [
+        f"values of {_name_topic(spec, target=False)} are copied unchanged, but don't fit the schema of "
+        f"{_name_topic(spec, target=True)} ({describe_difference(found)}), so its consumers may misread them: to "
+        "convert them, set spec.target.schema to Migrate (--schema Migrate). Set it to Keep to silence this warning"
+    ]
+
+
+def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str]:
+    """Warnings about ids that stay although the registry may be another, and about versions that don't fit."""
+    schemas = observed.schemas
+    if is_cross_cluster(spec) and not observed.shared_registry:
+        if spec.target.schema_ is None:
+            yield (
+                "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another "
+                "schema registry, it needs the same schemas under the same ids. Otherwise set spec.target.schema to "
+                "Translate or Migrate; set it to Keep to silence this warning"
+            )
+        elif spec.converts and schemas.read_by is not None and schemas.read_by.key_framing != Framing.CONFLUENT:
+            yield "keys are copied unchanged: if they have schema ids, set spec.schema.keyFraming in both Topics"
+    gravest_first = sorted(_list_losses(spec, schemas), key=lambda loss: list(ChangeVerdict).index(loss[0]))
+    losses = [text for _, text in gravest_first]
+    if spec.select is not None and spec.select.value is not None and (source := schemas.read_by) is not None:
+        losses += (
+            f"version {version.number} of topic {spec.source.topic} may not be readable with the current schema "
+            f"({describe_difference(found)}): spec.select.value.onError determines what happens to such records"
+            for version in source.versions
+            if (found := _compare(source.text, version.text)) and found.verdict is ChangeVerdict.BREAKING
+        )
+    yield from losses[:_MOST_WARNINGS]
+    if more := len(losses[_MOST_WARNINGS:]):
+        yield f"similar warnings apply to {format_count(more, 'more version')} of topic {spec.source.topic}"

@@ -1,0 +1,98 @@
+"""Reports on a Rewind, beside those in `sluice.plan.replay.status_messages` that fit every ReplayJob."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import datetime
+from typing import Final
+
+from sluice.api.objects import ReplayJob
+from sluice.api.reasons import Reason
+from sluice.api.replay import ReplayPhase, Wanted
+from sluice.plan.replay.rewind.new_group_offsets import RewindPlan, describe_rewind, rewind_status, summarize_rewind
+from sluice.plan.replay.status_messages import ReplayReport, ReplayStanding, report_end, report_planned, report_refused
+from sluice.plan.start_warnings import DELETED, UNDATED
+from sluice.plan.times import format_time
+
+BUSY_SECONDS: Final = 2.0
+"""Poll interval for a Rewind whose group has members."""
+UNDOABLE: Final = (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
+_NOT_AGAIN: Final = (
+    "Applying the same spec again won't restart the Rewind. To run it again, delete this ReplayJob and apply it with "
+    "another spec.runId"
+)
+
+
+def rewind_start_time(job: ReplayJob, now: datetime) -> datetime:
+    """The time from which a Rewind's timeouts count. Suspension and the wait for approvals reset it."""
+    waited_for_people = job.status.phase in (ReplayPhase.SUSPENDED, ReplayPhase.AWAITING_APPROVAL)
+    return (None if waited_for_people else job.status.start_time) or now.replace(microsecond=0)
+
+
+def report_busy_group(job: ReplayJob, members: str, until: datetime, now: datetime) -> ReplayReport:
+    """Report that a Rewind, or its undo, waits for the group's ``members`` to leave."""
+    undoes = job.status.phase in UNDOABLE
+    is_known = any(condition.reason == Reason.GROUP_ACTIVE.value for condition in job.status.conditions)
+    return ReplayReport(
+        ReplayStanding.TO_BE_UNDONE if undoes else ReplayStanding.IN_PROGRESS,
+        Reason.GROUP_ACTIVE,
+        f"{members}; the Rewind waits until {format_time(until)} for all members to leave the group",
+        None if undoes else ReplayPhase.PENDING,
+        fields={"start_time": rewind_start_time(job, now)},
+        event=None if is_known else "Normal",
+        requeue_after=BUSY_SECONDS,
+    )
+
+
+def report_rewind_planned(job: ReplayJob, plan: RewindPlan, now: datetime, notes: Sequence[str] = ()) -> ReplayReport:
+    """Report a Rewind's plan; ``notes`` are a dry run's warnings about what would block it."""
+    status = rewind_status(plan, snapshot=False)
+    status = status.model_copy(update={"warnings": [*status.warnings, *notes]})
+    summary = "; ".join([f"{summarize_rewind(plan, done=False)} (plan {plan.hash})", *status.warnings])
+    report = report_planned(job, summary, status.warnings, rewind=status, start_time=rewind_start_time(job, now))
+    return replace(report, event_message=summary)
+
+
+def report_rewound(job: ReplayJob, plan: RewindPlan, uid: str, at: str) -> ReplayReport:
+    """Report that the group's offsets were moved at ``at``, by this or an earlier ReplayJob with ``uid``."""
+    done = describe_rewind(plan, done=True)
+    undo = f"kubectl sluice replay undo {job.name} -n {job.namespace}"
+    misses_records = plan.skipped or any(DELETED in warning or UNDATED in warning for warning in plan.warnings)
+    message = f"the Rewind {'completed with warnings' if misses_records else 'succeeded'}: {done}"
+    message += f". To undo the Rewind, run {undo}" if plan.moved else ""
+    reason, phase = Reason.COMPLETED, ReplayPhase.COMPLETED
+    if uid != job.uid:
+        reason, phase = Reason.ALREADY_COMPLETED, ReplayPhase.ALREADY_COMPLETED
+        message = (
+            f"a Rewind with this name and spec already completed at {at} ({done}), so nothing was moved again. To run "
+            "it again, delete this ReplayJob and apply it with another spec.runId"
+        )
+    report = report_end(phase, reason, message, rewind=rewind_status(plan, snapshot=bool(plan.moved)))
+    return replace(report, positions_moved=len(plan.moved))
+
+
+def report_undone(plan: RewindPlan, at: str) -> ReplayReport:
+    """Report that a Rewind was undone: the group's offsets are back where they were."""
+    message = f"the Rewind was undone at {at}: {describe_rewind(plan, done=True)}. {_NOT_AGAIN}"
+    return replace(report_end(ReplayPhase.UNDONE, Reason.UNDONE, message), positions_moved=0)
+
+
+def report_rewind_refused(job: ReplayJob, why: str) -> ReplayReport:
+    """Refuse a Rewind, or its undo. After a refused undo it stays completed, and users may request the undo again."""
+    if job.status.phase not in UNDOABLE:
+        return report_refused(why)
+    message = (
+        f"the Rewind completed, but couldn't be undone: {why}. After you have fixed that, run kubectl sluice replay "
+        f"undo {job.name} -n {job.namespace} again"
+    )
+    control = job.status.control.model_copy(update={"wanted": Wanted.RUN}) if job.status.control else None
+    report = ReplayReport(ReplayStanding.COMPLETE, Reason.COMPLETED, message, fields={"control": control})
+    return replace(report, event="Warning", event_reason=Reason.REFUSED)
+
+
+def report_rewind_cancelled(job: ReplayJob, uid: str, at: str) -> ReplayReport:
+    """Report that somebody cancelled the Rewind of the object with this ``uid``."""
+    what = "the Rewind" if uid == job.uid else "a Rewind with this name and spec"
+    message = f"{what} was cancelled at {at}, before any offset was moved. {_NOT_AGAIN}"
+    return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message)

@@ -1,0 +1,388 @@
+"""Reports on a ReplayJob: what a step has found or done, in the words that users read.
+
+Steps only return them. `sluice.engine.replay.status` turns each into the status, an Event and metrics.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from enum import Enum, auto
+from typing import Any, Final, Literal
+
+from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.objects import ReplayJob
+from sluice.api.reasons import Reason
+from sluice.api.replay import ReplayPhase, ReplayProgress, Wanted
+from sluice.api.replay_approval import ReplayApproval
+from sluice.api.replay_plan import ReplayPlan
+from sluice.plan.approval import describe_broken_glass
+from sluice.plan.replay.expression_report import count_unmatched, describe_problems, selects_unevaluated
+from sluice.plan.replay.planning.duplicate_warnings import describe_repeats
+from sluice.plan.replay.planning.range_and_target_warnings import (
+    NOTHING,
+    describe_curtailed_range,
+    describe_empty_topics,
+    describe_short_retention,
+    explain_empty_plan,
+)
+from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
+from sluice.plan.replay.planning.redrive_start_offsets import name_takers
+from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
+from sluice.plan.text import format_count
+from sluice.plan.times import format_rfc3339, format_time, to_utc
+
+IDLE_SECONDS: Final = 60.0
+"""Poll interval for a replay that waits for users. A change of the ReplayJob wakes it at once."""
+_NOT_AGAIN: Final = (
+    "Applying the same spec again won't restart the replay. To copy the whole range again, delete this ReplayJob and "
+    "apply it with another spec.runId"
+)
+_NOT_STARTED: Final = "copying hasn't started"
+_NAMES_REMEDY: Final = ("this ReplayJob", "another ReplayJob")
+_TRY_AGAIN: Final = "To try again, delete this ReplayJob and apply it again"
+
+EventType = Literal["Normal", "Warning"]
+
+
+class ReplayStanding(Enum):
+    """The overall state of a ReplayJob; each value stands for one set of status conditions."""
+
+    IN_PROGRESS = auto()
+    SUSPENDED = auto()
+    DRY_RUN_DONE = auto()
+    COMPLETE = auto()
+    TO_BE_UNDONE = auto()
+    FAILED = auto()
+
+
+@dataclass(frozen=True)
+class ReplayReport:
+    """A step's changes to a ReplayJob's status, with an Event and metrics. An empty report writes nothing.
+
+    Attributes:
+        standing: chooses the conditions, which get ``reason`` and ``message``.
+        planned: the plan in words, for the condition ``Planned``.
+        fields: values by the Python names of fields of `ReplayJobStatus`.
+        patch: values by their JSON names, which are written alone: ``observedGeneration`` stays.
+        event: the type of an Event. It has ``reason`` and ``message``, unless the next two attributes give others.
+        measured: progress for the metrics.
+        positions_moved: for the metric of a Rewind.
+        goes_on: the next step runs once the report is stored. Otherwise the report ends the reconciliation.
+        requeue_after: seconds until the next reconciliation, unless a later step reports.
+    """
+
+    standing: ReplayStanding | None = None
+    reason: Reason = Reason.RUNNING
+    message: str = ""
+    phase: ReplayPhase | None = None
+    planned: str | None = None
+    fields: Mapping[str, Any] = field(default_factory=dict)
+    patch: Mapping[str, str] = field(default_factory=dict)
+    event: EventType | None = None
+    event_reason: Reason | None = None
+    event_message: str = ""
+    measured: ReplayProgress | None = None
+    positions_moved: int | None = None
+    goes_on: bool = False
+    requeue_after: float = 0.0
+
+
+def report_planned(job: ReplayJob, sentence: str, warnings: list[str], **fields: Any) -> ReplayReport:
+    """Report a plan that is frozen, or that a dry run shows; ``sentence`` is the plan in words."""
+    dry_run = job.spec.dry_run
+    return ReplayReport(
+        ReplayStanding.DRY_RUN_DONE if dry_run else ReplayStanding.IN_PROGRESS,
+        Reason.PLANNED,
+        f"{sentence}; this is a dry run, so nothing is changed" if dry_run else sentence,
+        ReplayPhase.PLANNED,
+        sentence,
+        fields,
+        event="Warning" if warnings else "Normal",
+        event_message="; ".join([sentence, *warnings]),
+    )
+
+
+def report_awaiting_approval(job: ReplayJob, sentence: str, message: str, **plan: Any) -> ReplayReport:
+    """Report that people have yet to approve the ``plan``, which is ``sentence`` in words."""
+    phase = ReplayPhase.AWAITING_APPROVAL
+    report = ReplayReport(ReplayStanding.IN_PROGRESS, Reason.AWAITING_APPROVAL, message, phase, sentence, plan)
+    return replace(report, event=None if job.status.phase is phase else "Normal", requeue_after=IDLE_SECONDS)
+
+
+def report_approved(approval: ReplayApproval) -> ReplayReport:
+    """Report the approvals with which a replay begins; the status keeps them, whatever becomes of the annotations."""
+    report = ReplayReport(fields={"approval": approval}, goes_on=True)
+    if approval.broken_glass is not None:
+        return report  # its Event is the same for every kind
+    users = ", ".join(approver.user for approver in approval.approvers)
+    message = f"plan {approval.plan_hash} was approved by {users}"
+    return replace(report, reason=Reason.APPROVED, message=message, event="Normal")
+
+
+def report_started(job: ReplayJob, plan: ReplayPlan, now: datetime) -> ReplayReport:
+    """Report that workers may run now. The plan is the ledger's, whatever the status said."""
+    # As with a Kubernetes Job: the deadline starts again when it is resumed.
+    begun = None if job.status.phase is ReplayPhase.SUSPENDED else job.status.start_time
+    fields = {"plan": plan, "start_time": begun or now.replace(microsecond=0)}
+    running = _report_running(job, plan, job.status.progress, find_not_started_message(job))
+    return replace(running, phase=ReplayPhase.RUNNING, fields=fields, goes_on=True)
+
+
+def report_progress(
+    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress, not_started: str | None
+) -> ReplayReport | None:
+    """Report progress; None if the status says the same. ``not_started`` is a sentence on workers that don't run."""
+    report, before = _report_running(job, plan, measured, not_started), job.status.progress
+    words = (report.reason.value, report.message)
+    shown = {c.type: (c.reason, c.message) for c in job.status.conditions}  # an error may have left its own
+    same_words = shown == {"Ready": words, "Reconciling": words, "Planned": (Reason.PLANNED.value, report.planned)}
+    if same_words and before is not None and _worth_writing(before) == _worth_writing(measured):
+        return None
+    warns = not_started is not None and find_not_started_message(job) is None
+    return replace(report, fields={"progress": measured}, event="Warning" if warns else None)
+
+
+def _worth_writing(progress: ReplayProgress) -> tuple[object, ...]:
+    """The fields of progress whose change is worth a write."""
+    return progress.positions, progress.records, progress.holding, progress.outage
+
+
+def _report_running(
+    job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None, not_started: str | None
+) -> ReplayReport:
+    if not_started is not None:
+        reason, message = Reason.WORKERS_NOT_STARTED, not_started
+    elif measured is not None and (outage := measured.outage) is not None:
+        reason = Reason(outage.reason)
+        message = f"no progress since {format_time(outage.since)}, but the workers keep retrying: {outage.message}"
+    elif measured is not None and measured.holding is not None:
+        reason, message = Reason.HOLDING, f"the replay is waiting (spec.pace.holdWhile): {measured.holding}"
+    else:
+        has_begun = measured is not None and measured.offsets_done > 0
+        state = "records are being copied" if has_begun else "waiting for the workers to copy records"
+        reason, message = Reason.RUNNING, f"{state} to {describe_targets(job.spec)}{_describe_break_glass(job)}"
+    return ReplayReport(ReplayStanding.IN_PROGRESS, reason, message, planned=describe_plan(job, plan))
+
+
+def find_not_started_message(job: ReplayJob) -> str | None:
+    """The message of the replay's conditions on workers that don't run, or None."""
+    return next((c.message for c in job.status.conditions if c.reason == Reason.WORKERS_NOT_STARTED), None)
+
+
+def report_suspended(job: ReplayJob, how_far: str) -> ReplayReport:
+    """Report that a replay is suspended, and how to resume it; ``how_far`` is a clause on its progress."""
+    reason = Reason.SUSPENDED
+    waits = f"run kubectl sluice replay resume {job.name} -n {job.namespace} (or set the annotation sluice.dev/resume)"
+    if job.paused:
+        unpause = f"remove the annotation {PAUSED_ANNOTATION}"
+        suspended = wanted_state(job.status.control) is Wanted.SUSPEND
+        reason, waits = Reason.PAUSED, f"{unpause}, and then {waits}" if suspended else unpause
+    phase = ReplayPhase.SUSPENDED
+    report = ReplayReport(
+        ReplayStanding.SUSPENDED, reason, f"the replay is suspended; {how_far}. To continue, {waits}", phase
+    )
+    return replace(report, event=None if job.status.phase is phase else "Normal", requeue_after=IDLE_SECONDS)
+
+
+def report_suspended_copy(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None) -> ReplayReport:
+    """Report that a Copy or a Redrive is suspended; ``measured`` is None if it hasn't begun."""
+    report, fields = report_suspended(job, _how_far(plan, measured)), {"plan": plan, "progress": measured}
+    return replace(report, planned=describe_plan(job, plan), fields=fields, measured=measured)
+
+
+def report_end(
+    phase: ReplayPhase, reason: Reason, message: str, event: EventType = "Normal", **fields: Any
+) -> ReplayReport:
+    """Report the end of a replay in ``phase``; Refused, Cancelled and Failed get the condition ``Failed``."""
+    failed = phase in (ReplayPhase.REFUSED, ReplayPhase.CANCELLED, ReplayPhase.FAILED)
+    standing = ReplayStanding.FAILED if failed else ReplayStanding.COMPLETE
+    return ReplayReport(standing, reason, message, phase, fields=fields, event=event, measured=fields.get("progress"))
+
+
+def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> ReplayReport:
+    """Report that all of the plan is in the target."""
+    goal, began = describe_targets(job.spec), _describe_break_glass(job)
+    message = describe_outcome(goal, plan, measured, began, included=selects_unevaluated(job.spec))
+    report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, plan=plan, progress=measured)
+    return replace(report, planned=describe_plan(job, plan))
+
+
+def report_completed_before(plan: ReplayPlan, at: str, records: int) -> ReplayReport:
+    """Report that an earlier object of this name and spec has completed the replay."""
+    message = (
+        f"a replay with this name and spec already completed at {at} ({format_count(records, 'record')}), so nothing "
+        "was copied again. To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
+    )
+    return report_end(ReplayPhase.ALREADY_COMPLETED, Reason.ALREADY_COMPLETED, message, plan=plan)
+
+
+def report_refused(why: str) -> ReplayReport:
+    """Report that a replay is refused, which ends it before anything is copied or moved."""
+    return report_end(ReplayPhase.REFUSED, Reason.REFUSED, describe_refused_replay(why), "Warning")
+
+
+def describe_refused_replay(why: str) -> str:
+    """Add to a refusal how to retry, unless it says so already. Applying the same manifest again changes nothing."""
+    return why if any(part in why for part in _NAMES_REMEDY) else f"{why}. {_TRY_AGAIN}"
+
+
+def report_failed(reason: Reason, message: str, measured: ReplayProgress | None) -> ReplayReport:
+    """Report that a replay has failed, with its last known progress."""
+    return report_end(ReplayPhase.FAILED, reason, message, "Warning", progress=measured)
+
+
+def report_cancelled(job: ReplayJob, at: str, plan: ReplayPlan | None, measured: ReplayProgress | None) -> ReplayReport:
+    """Report that somebody cancelled the replay. What was committed stays in the target."""
+    message = f"the replay was cancelled at {at}; {_describe_stop(plan, measured)}"
+    # If progress can't be measured any more, the last known one stays.
+    fields = {"plan": plan or job.status.plan, "progress": measured or job.status.progress}
+    return replace(report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message), fields=fields, measured=measured)
+
+
+def report_revoked(
+    job: ReplayJob, at: str, plan: ReplayPlan | None, measured: ReplayProgress | None, shared_login: str | None
+) -> ReplayReport:
+    """Report that the workers' access was revoked; ``shared_login`` is the warning if they had shared credentials."""
+    message = f"the replay's credentials were revoked at {at} {describe_revocation(job.annotations)}"
+    message += f"; {_describe_stop(plan, measured)}"
+    if shared_login is not None:
+        message += f". The revocation stopped the workers, but their credentials still work: {shared_login}"
+    return replace(report_cancelled(job, at, plan, measured), reason=Reason.REVOKED, message=message, event="Warning")
+
+
+def report_cancelled_before(plan: ReplayPlan | None, at: str, records: int) -> ReplayReport:
+    """Report that an earlier object of this name and spec was cancelled."""
+    message = (
+        f"a replay with this name and spec was cancelled at {at}, after copying {format_count(records, 'record')}. "
+        f"{_NOT_AGAIN}"
+    )
+    return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message, plan=plan)
+
+
+def report_successor(plan: ReplayPlan, at: str, missing: str) -> ReplayReport:
+    """Report that another spec took over from an earlier object; ``missing`` is a clause on what neither copied."""
+    message = (
+        f"a replay with this name and spec had started, but this ReplayJob continued it with a different spec at {at}: "
+        f"{missing}. {_NOT_AGAIN}"
+    )
+    return report_end(ReplayPhase.CANCELLED, Reason.CANCELLED, message, plan=plan)
+
+
+def describe_plan(job: ReplayJob, plan: ReplayPlan) -> str:
+    """The plan of a Copy or a Redrive in one sentence."""
+    return (
+        f"the plan is to copy {format_count(plan.offsets, 'offset')} in "
+        f"{format_count(len(plan.partitions), 'partition')} of {describe_sources(job.spec)} to "
+        f"{describe_targets(job.spec)} (plan {plan.hash})"
+    )
+
+
+def _describe_break_glass(job: ReplayJob) -> str:
+    approval = job.status.approval
+    return f"; the replay started {describe_broken_glass(approval)}" if approval and approval.broken_glass else ""
+
+
+def _describe_stop(plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:
+    return f"{_how_far(plan, measured) if plan else _NOT_STARTED}. {_NOT_AGAIN}"
+
+
+def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
+    if measured is None:
+        return _NOT_STARTED
+    return (
+        f"it has processed {measured.offsets_done:,} of {plan.offsets:,} offsets and written "
+        f"{format_count(measured.records, 'record')}"
+    )
+
+
+def describe_outcome(
+    goal: str, plan: ReplayPlan, measured: ReplayProgress, began: str = "", *, included: bool = False
+) -> str:
+    """The message of a completed replay; ``goal`` names its targets, ``began`` is a clause on a break-glass.
+
+    The first words give the verdict, because people often read no further. A replay has succeeded if the target has
+    all that the spec asks for; records that the spec itself excludes are no shortfall.
+
+    ``included``: the replay has selected the records for which its expression can't be evaluated.
+    """
+    twice = describe_repeats(plan, measured.present)
+    once = "" if twice or not measured.records else " exactly once" if measured.records == 1 else ", each exactly once"
+    copied = f"{format_count(measured.records, 'record', 'were')} copied to {goal}{once}{began}"
+    excluded = list(_describe_excluded(plan, measured, included))
+    shortfalls = list(_describe_shortfalls(measured, included))
+    why_none = None
+    if not (measured.records or excluded or shortfalls):
+        why_none = explain_empty_plan(plan) or f"{NOTHING}: {_explain_no_records(plan)}"
+    of_written = [twice, describe_short_retention(plan)] if measured.records else []
+    warnings = list(filter(None, [*of_written, *shortfalls, describe_curtailed_range(plan)]))
+    notes = [why_none, *excluded, describe_empty_topics(plan), name_takers(plan), _describe_sampled_end(plan)]
+    verdict = "completed with warnings" if warnings else "succeeded" if measured.records else "completed"
+    return "; ".join([f"the replay {verdict}: {copied}", *warnings, *filter(None, notes)])
+
+
+def _describe_excluded(plan: ReplayPlan, measured: ReplayProgress, included: bool) -> Iterator[str]:
+    """Clauses on the records that the replay wasn't meant to copy."""
+    if count := count_unmatched(measured, included=included):
+        yield f"{format_count(count, 'record')} didn't match the filters"
+    if count := measured.superseded:
+        yield f"{format_count(count, 'record', 'were')} superseded by newer records with the same key in the target"
+    if (count := measured.present) and plan.destinations:
+        yield f"{format_count(count, 'dead letter', 'were')} already covered by a later one for the same record"
+    elif count:
+        yield f"{format_count(count, 'record', 'were')} already in the target"
+
+
+def _describe_shortfalls(measured: ReplayProgress, included: bool) -> Iterator[str]:
+    """Clauses on the records that didn't reach the target as the user meant them to."""
+    yield from describe_problems(measured.expression_problems or (), included=included)
+    if count := measured.copies:
+        yield (
+            f"{format_count(count, 'record', 'were')} sent with only key and value, because the original no longer"
+            " exists"
+        )
+    if count := measured.exhausted:
+        yield f"{format_count(count, 'dead letter')} had reached spec.redrive.maxReplays and {_was_not(count)} sent"
+    if count := measured.unroutable:
+        yield (
+            f"{format_count(count, 'dead letter')} couldn't be routed to a target and {_was_not(count)} sent"
+            " (see status.progress.invalidRecords)"
+        )
+    if count := measured.unresolvable:
+        yield (
+            f"{format_count(count, 'dead letter')} {_was_not(count)} sent, because the original record no longer exists"
+        )
+    if count := measured.expired:
+        yield (
+            f"{format_count(count, 'offset', 'are')} missing, because the source's retention deleted the records"
+            " before they were copied"
+        )
+    if count := measured.invalid:
+        yield (
+            f"{format_count(count, 'record', 'were')} invalid and {_was_not(count)} copied"
+            " (see status.progress.invalidRecords)"
+        )
+
+
+def _was_not(count: int) -> str:
+    return "wasn't" if count == 1 else "weren't"
+
+
+def _describe_sampled_end(plan: ReplayPlan) -> str | None:
+    """A clause if the end of a range by time rests on a sample. That is the usual case, and no shortfall."""
+    if (first := next((part for part in plan.partitions if part.unread_from is not None), None)) is None:
+        return None
+    where = f"offset {first.unread_from} of partition {first.partition}{f' of {first.topic}' if first.topic else ''}"
+    return (
+        f"Sluice also sampled the records after the range, starting at {where}, and found no late arrivals"
+        " (to check all of them, set spec.source.range.readToEnd)"
+    )
+
+
+def _explain_no_records(plan: ReplayPlan) -> str:
+    if plan.from_time is None and plan.to_time is None:
+        return "its offsets contain no committed records, or the records were deleted"
+    since = f" at or after {format_rfc3339(to_utc(plan.from_time))}" if plan.from_time else ""
+    until = f" before {format_rfc3339(to_utc(plan.to_time))}" if plan.to_time else ""
+    return f"none of the records that were read has a timestamp{since}{' and' if since and until else ''}{until}"

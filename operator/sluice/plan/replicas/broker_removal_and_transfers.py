@@ -1,0 +1,147 @@
+"""Transfers of each broker's replicas, and the steps to remove a broker that the spec no longer has."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import Enum
+
+from sluice.api.cluster import NodeStatus
+from sluice.api.placement import NewBrokers, Rebalance, Transfer
+from sluice.api.reasons import Reason
+from sluice.plan.problem import Problem
+from sluice.plan.replicas.move_selection import PlacedPartition
+from sluice.plan.text import join_some
+from sluice.plan.times import format_time
+
+
+def plan_transfers(
+    before: Sequence[NodeStatus],
+    brokers: Collection[int],
+    leaving: Collection[int],
+    replaced: Collection[int],
+    policy: Rebalance | None,
+    *,
+    balance: bool = False,
+) -> dict[int, Transfer]:
+    """Decide which brokers are drained, replaced, filled or balanced, by id. Other brokers are left out.
+
+    Args:
+        before: ``status.nodes``; empty if the MessagingCluster is new.
+        brokers: brokers that the spec asks for.
+        leaving: brokers that it no longer asks for.
+        replaced: brokers whose replicas were recreated elsewhere during a long absence.
+        balance: a user has requested a rebalance.
+    """
+    known = {node.id: node.transfer for node in before}
+    by_broker = dict.fromkeys(leaving, Transfer.DRAINING)
+    for broker in brokers:
+        # Only joining brokers are filled: an older imbalance may be intended, and a new release must not move data. A
+        # broker whose removal was cancelled has given replicas away, so it counts as joining.
+        joins = known and known.get(broker, Transfer.FILLING) in (Transfer.FILLING, Transfer.DRAINING)
+        if broker in replaced:
+            by_broker[broker] = Transfer.REPLACED
+        elif joins and (policy or Rebalance()).new_brokers is NewBrokers.FILL:
+            by_broker[broker] = Transfer.FILLING
+        elif known and balance:
+            by_broker[broker] = Transfer.BALANCING
+    return by_broker
+
+
+def needs_rebalance(before: Iterable[NodeStatus], token: str | None, used: str | None) -> bool:
+    """Whether a rebalance of replicas was requested by annotation, and isn't finished.
+
+    Args:
+        token: value of the annotation; None cancels the rebalance.
+        used: the value that the status has recorded.
+    """
+    return token is not None and (token != used or any(node.transfer is Transfer.BALANCING for node in before))
+
+
+def away_since(
+    before: Iterable[NodeStatus], brokers: Iterable[int], serving: Collection[int] | None, now: datetime
+) -> dict[int, str]:
+    """The time since which each fenced or missing broker is away. ``serving``: None if Kafka can't be asked."""
+    known = {node.id: node.away_since for node in before if node.away_since is not None}
+    if serving is None:
+        return known
+    return {broker: known.get(broker, format_time(now)) for broker in brokers if broker not in serving}
+
+
+def find_gone_brokers(
+    away: Mapping[int, str], up_since: datetime | None, patience: timedelta | None, now: datetime
+) -> frozenset[int]:
+    """Brokers that have been away for so long that their replicas are recreated on other brokers.
+
+    Args:
+        away: the start of each broker's absence.
+        up_since: the time since which any broker serves. An outage of the whole cluster before that doesn't count.
+        patience: the time to wait for a broker; None: for ever.
+    """
+    if patience is None or up_since is None:
+        return frozenset()
+    return frozenset(
+        id_ for id_, since in away.items() if now - max(up_since, datetime.fromisoformat(since)) >= patience
+    )
+
+
+def find_removal_problem(partitions: Iterable[PlacedPartition], staying: int, leaving: Sequence[str]) -> Problem | None:
+    """The refusal to remove brokers if some partitions have more replicas than brokers would remain; else None."""
+    copies: dict[str, int] = {}
+    for partition in partitions:
+        if len(partition.replicas) > staying:
+            copies[partition.name.topic] = max(len(partition.replicas), copies.get(partition.name.topic, 0))
+    if not copies:
+        return None
+    topics = join_some([f"{topic} ({count})" for topic, count in sorted(copies.items())])
+    return Problem(
+        Reason.SCALE_DOWN_REFUSED,
+        f"{', '.join(leaving)} can't be removed: {staying} broker{'s' if staying != 1 else ''} would remain, but "
+        f"these topics have a higher replication factor: {topics}. No replicas are moved. Restore the pool or its "
+        "previous number of nodes, or lower spec.replicas of these Topics first",
+    )
+
+
+class RemovalStep(Enum):
+    """The next step in removing a broker."""
+
+    MOVE = "other brokers take over its replicas"
+    REVIVE = "it is started again, since it has the only copy of a partition"
+    STOP = "it has no replicas, and is stopped"
+    WAIT = "it is stopping"
+    UNREGISTER = "Kafka forgets it"
+    DELETE = "its objects in Kubernetes are deleted"
+
+
+@dataclass(frozen=True)
+class LeavingBroker:
+    """The observed state of a broker that is being removed.
+
+    Attributes:
+        has_replicas: whether any partition has, or gets, a replica on it.
+        needed: whether one of its partitions has no leader.
+        stop_requested: its StatefulSet is scaled to 0.
+        runs: it has a pod, or serves.
+    """
+
+    has_replicas: bool
+    needed: bool
+    stop_requested: bool
+    runs: bool
+    registered: bool
+
+
+def next_removal_step(broker: LeavingBroker) -> RemovalStep:
+    """The next step in removing a broker, from its observed state alone, so that every step can be repeated.
+
+    A topic created just as the broker stops may still get replicas there. So replicas are checked again before the
+    broker is unregistered, and until then it can be started again.
+    """
+    if broker.has_replicas:
+        return RemovalStep.REVIVE if broker.stop_requested and broker.needed else RemovalStep.MOVE
+    if not broker.stop_requested:
+        return RemovalStep.STOP
+    if broker.runs:
+        return RemovalStep.WAIT
+    return RemovalStep.UNREGISTER if broker.registered else RemovalStep.DELETE

@@ -1,0 +1,248 @@
+"""The next step of moving replicas: what is written down, throttled, begun, cancelled and tidied up, in this order.
+
+Earlier steps are read back from Kafka, where Sluice's moves and throttles have a marker
+(`sluice.plan.replicas.throttles`). A broker's replicas are recorded before other brokers take them over.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from sluice.api.reasons import Reason
+from sluice.manifests.names import PROBE_TOPIC
+from sluice.plan.kafka_types import Reassignment, TopicDescription, TopicPartition
+from sluice.plan.problem import Problem
+from sluice.plan.replicas import throttles
+from sluice.plan.replicas.broker_removal_and_transfers import find_removal_problem
+from sluice.plan.replicas.disk_limit import find_overfilling_moves
+from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves
+from sluice.plan.replicas.move_selection import PlacedPartition, PlacementBrokers, Placements, ReplicaMoves, plan_moves
+from sluice.plan.replicas.replication_factor import Placement
+from sluice.plan.replicas.throttles import Lists
+from sluice.plan.text import name_items
+
+
+@dataclass(frozen=True)
+class ObservedReplicas:
+    """The observed state of a cluster's replicas and brokers.
+
+    Attributes:
+        moving: running moves, also those that Sluice didn't begin.
+        lists: throttled-replica lists, by topic.
+        rates: throttle rates among the cluster-wide broker defaults.
+        leaving: names of brokers that the spec no longer has, by id.
+        records: placements from before other brokers took over the replicas, by broker.
+        calm: moves may begin; else nodes are about to be restarted.
+        silent: unfenced brokers that don't report their free disk space.
+        ended: moves that have ended since ``topics`` were described, which may still have their former replicas.
+    """
+
+    topics: Sequence[TopicDescription]
+    moving: Mapping[TopicPartition, Reassignment]
+    lists: Mapping[str, Lists]
+    rates: Mapping[str, str]
+    brokers: PlacementBrokers
+    leaving: Mapping[int, str] = field(default_factory=dict)
+    records: Mapping[int, Placements] = field(default_factory=dict)
+    calm: bool = True
+    silent: Sequence[int] = ()
+    ended: Mapping[TopicPartition, Reassignment] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class ReassignmentStep:
+    """One step of moving replicas: actions in the order of the attributes, and the progress to report.
+
+    Attributes:
+        rates: rates to be set as default of all brokers.
+        lists: changes of throttled replicas, by topic: those that begin to move are added, the finished are removed.
+        cancel: Sluice's moves to brokers that can no longer take them, or whose disks would get too full.
+        begin: new replicas of partitions.
+        unrate: the rates must be removed after that.
+        forget: brokers whose ``records`` (placements from before a takeover) are no longer needed.
+        running: number of partitions that Sluice is moving.
+        problem: the reason that brokers can't be removed.
+    """
+
+    records: Mapping[int, Placements]
+    rates: Mapping[str, str]
+    lists: Mapping[str, Mapping[str, str | None]]
+    cancel: Sequence[TopicPartition]
+    begin: Placements
+    unrate: bool
+    forget: Sequence[int]
+    moves: ReplicaMoves
+    running: int
+    waits: Sequence[str]
+    problem: Problem | None = None
+
+
+def plan_reassignment(state: ObservedReplicas, rate: int) -> ReassignmentStep:
+    """Plan the next reassignments and their throttles. ``rate``: the throttle for each broker, in bytes a second."""
+    brokers, moving = state.brokers, state.moving
+    partitions = placements_after_moves(state)
+    problem = None
+    if state.leaving:
+        names = list(state.leaving.values())
+        problem = find_removal_problem(partitions, len(brokers.staying), names) or _refuse_if_too_full(
+            state, partitions
+        )
+    if problem is not None:  # as if they stayed
+        brokers = replace(brokers, staying=brokers.staying | state.leaving.keys())
+    ours = {name for name, move in moving.items() if throttles.is_own_move(name, move, state.lists.get(name.topic, {}))}
+    may_take = brokers.staying - brokers.gone
+    cancel = {name for name in ours if not set(moving[name].adding) <= may_take}
+    cancel |= find_overfilling_moves(brokers.disks, {name: moving[name] for name in ours - cancel})
+    unmarked = {name for name in moving if throttles.is_wholly_throttled(state.lists.get(name.topic, {}))}
+    begun = {name: moving[name] for name in ours | unmarked if not moving[name].grows}
+    moves = plan_moves(partitions, brokers, MOST_AT_ONCE - len(begun) if state.calm else 0)
+    before = {partition.name: partition.replicas for partition in partitions}
+    moves = replace(moves, begin=limit_moves(moves.begin, before, begun, brokers.disks, rate))
+
+    changes = {name: (before[name], replicas) for name, replicas in moves.begin.items()}
+    working = bool(ours or moves.begin)
+    wanted = throttles.throttle_rates(rate)
+    return ReassignmentStep(
+        records=_records(state, brokers, moves, before),
+        rates=wanted if working and dict(state.rates) != wanted else {},
+        lists=throttles.plan_throttle_lists(changes, moving, state.lists),
+        cancel=sorted(cancel),
+        begin=moves.begin,
+        unrate=bool(state.rates) and not working and not moving,
+        forget=sorted(moves.restored | (state.records.keys() - state.brokers.staying)),
+        moves=moves,
+        running=len(ours),
+        waits=_describe_waits(state, moves, sorted({name.topic for name in moving if name not in ours})),
+        problem=problem,
+    )
+
+
+def placements_after_moves(state: ObservedReplicas) -> list[PlacedPartition]:
+    """Partitions as they will be when all running moves are done."""
+    foreign = {topic for topic, lists in state.lists.items() if throttles.is_foreign_throttle(lists)}
+    placements, moving = [], {**state.ended, **state.moving}
+    for topic in state.topics:
+        for part in topic.partitions:
+            name = TopicPartition(topic.name, part.id)
+            move = moving.get(name)
+            replicas = (
+                tuple(broker for broker in part.replicas if broker not in move.removing) if move else part.replicas
+            )
+            free = part.leader is not None and topic.name not in foreign
+            placements.append(PlacedPartition(name, replicas, move is not None, free))
+    return placements
+
+
+def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPartition]) -> Problem | None:
+    """The refusal to remove brokers if their replicas don't all fit on the disks of the staying brokers; else None.
+
+    A staying broker that is being restarted is back in a moment, and counts.
+    """
+    brokers = replace(
+        state.brokers,
+        serving=state.brokers.staying - state.brokers.gone,
+        new=frozenset(),
+        returned={},
+        repair_racks=False,
+    )
+    # Replicas that stay are already counted in the disks' free room.
+    losing = [partition for partition in partitions if not brokers.serving.issuperset(partition.replicas)]
+    if _fits_in_groups(losing, brokers):
+        return None
+    whole = plan_moves(losing, brokers, len(losing))
+    theirs = {partition.name for partition in losing if not state.leaving.keys().isdisjoint(partition.replicas)}
+    if theirs.isdisjoint(whole.cramped):
+        return None
+    return Problem(
+        Reason.SCALE_DOWN_REFUSED,
+        f"{', '.join(state.leaving.values())} can't be removed: {state.brokers.disks.shortage(whole.short)}. Until "
+        "then, no other replicas are moved either. To cancel the removal, restore the pool or its previous number of "
+        "nodes",
+    )
+
+
+def _fits_in_groups(losing: Sequence[PlacedPartition], brokers: PlacementBrokers) -> bool:
+    """Whether there is room even if all partitions with the same brokers move together, as one large partition.
+
+    That is usually so, and takes a tenth of the time of placing 100,000 partitions one by one, as for a whole pool.
+    """
+    groups: dict[tuple[frozenset[int], bool], PlacedPartition] = {}
+    sizes: dict[tuple[str, int], int] = defaultdict(int)
+    for partition in losing:
+        if partition.free and not partition.moving:
+            first = groups.setdefault((frozenset(partition.replicas), partition.name.topic == PROBE_TOPIC), partition)
+            sizes[first.name] += brokers.disks.size(partition.name)
+    disks = replace(brokers.disks, sizes=sizes)
+    moves = plan_moves(list(groups.values()), replace(brokers, disks=disks), len(groups))
+    settled = brokers.serving | brokers.last_in_rack
+    return not moves.cramped and all(map(settled.issuperset, moves.begin.values()))
+
+
+def _records(
+    state: ObservedReplicas, brokers: PlacementBrokers, moves: ReplicaMoves, before: Placements
+) -> dict[int, Placements]:
+    """Present placements of brokers that are gone, if other brokers are about to take over any of their replicas."""
+    records: dict[int, Placements] = {}
+    for broker in brokers.gone:
+        if any(broker in before[name] for name in moves.begin):
+            own = {
+                name: replicas
+                for name, replicas in before.items()
+                if broker in replicas and not _is_stand_in(broker, name, replicas, state.records)
+            }
+            # Earlier entries win: a replica list from the middle of a move also has the successors.
+            record = {**own, **state.records.get(broker, {})}
+            if record != state.records.get(broker):
+                records[broker] = record
+    return records
+
+
+def _is_stand_in(broker: int, name: TopicPartition, replicas: Placement, records: Mapping[int, Placements]) -> bool:
+    """Whether a broker has a replica only in place of another broker, which is to get it back."""
+    place = replicas.index(broker)
+    return any(
+        other not in replicas and broker not in record[name] and record[name].index(other) == place
+        for other, record in records.items()
+        if name in record
+    )
+
+
+def _describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequence[str]) -> list[str]:
+    """Reasons that moves wait, without counts, so that the status doesn't change while moves go on."""
+    if not (moves.left or moves.stuck or moves.cramped or state.brokers.new):
+        return []
+    waits = []
+    if topics := sorted({name.topic for name in moves.cramped}):
+        waits.append(
+            f"replicas of {name_items('topic', topics)} can't be moved yet: {state.brokers.disks.shortage(moves.short)}"
+        )
+    if state.silent:
+        numbers = ", ".join(map(str, state.silent))
+        waits.append(f"Sluice moves no replicas to these brokers until it can read their free disk space: {numbers}")
+    foreign = sorted(topic for topic, lists in state.lists.items() if throttles.is_foreign_throttle(lists))
+    if others:
+        waits.append(
+            f"another tool is moving partitions of {name_items('topic', others)}, and Sluice doesn't interfere with "
+            "those moves"
+        )
+    if foreign:
+        waits.append(
+            f"another tool has left replication throttles on {name_items('topic', foreign)}. Sluice moves the "
+            f"replicas once you remove the topic settings {' and '.join(throttles.LISTS)}"
+        )
+    if stuck := sorted({name.topic for name in moves.stuck} - set(foreign)):
+        waits.append(
+            f"replicas of {name_items('topic', stuck)} can't be moved: either their partitions have no leader, or the "
+            "replicas would be on fewer racks after the move. Start brokers that are down, or add brokers in other "
+            "racks"
+        )
+    if unspread := sorted({name.topic for name in moves.unspread} - set(foreign)):
+        waits.append(
+            f"partitions of {name_items('topic', unspread)} can't be spread over more racks yet: either they have no "
+            "leader, or no broker is available in another rack. Start the brokers that are down"
+        )
+    if not state.calm:
+        waits.append("Sluice starts no new replica moves while nodes are restarting")
+    return waits

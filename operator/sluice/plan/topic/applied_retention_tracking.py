@@ -1,0 +1,261 @@
+"""A change of the retention of a topic: what it deletes by its class, and which consents count.
+
+With a class, a consent counts once: the status remembers those that were set when the retention was last applied.
+Without one, it counts until the spec is applied. If Kafka keeps more after that, Kafka may know a newer spec.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from sluice.api.cluster import MessagingClusterSpec
+from sluice.api.duration import in_short, milliseconds, normalize_duration
+from sluice.api.objects import Topic
+from sluice.api.reasons import Reason
+from sluice.api.retention import DISK, GROUPS, KEEP, TRIMMING_KEYS, AppliedRetention, RetentionClass
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_KEYS, RETENTION_MS, TopicSpec
+from sluice.plan.topic.changes import ObservedTopic, TopicChanges
+from sluice.plan.topic.config_changes import config_changes, consents_to
+from sluice.plan.topic.record_lifetime import MIN_LAG, policies_in
+from sluice.plan.topic.shorter_retention_confirmation import RetentionCut, find_lowered_lag
+
+_OF_CLASS: Final = "allowShorterKeep"
+_NO_LIMIT: Final = "100%"
+
+
+@dataclass(frozen=True)
+class RetentionChange:
+    """A topic's change from the retention class that it ``had`` to the ``wanted`` one; None is no class."""
+
+    topic: Topic
+    had: AppliedRetention | None
+    wanted: AppliedRetention | None
+
+    @classmethod
+    def of(cls, topic: Topic, class_: RetentionClass | None) -> RetentionChange:
+        """The change from the class in the Topic's status to the class that its spec names."""
+        if class_ is None or topic.spec.retention is None:
+            return cls(topic, topic.status.retention, None)
+        consents = _own_consents(topic.spec) | (
+            {_OF_CLASS: normalize_duration(class_.allow_shorter_keep)} if class_.allow_shorter_keep else {}
+        )
+        policy = topic.spec.config.get(CLEANUP_POLICY)
+        wanted = AppliedRetention(
+            class_=class_.name,
+            keep=normalize_duration(class_.keep),
+            at_least=normalize_duration(class_.at_least) if class_.at_least else None,
+            at_most=normalize_duration(class_.at_most) if class_.at_most else None,
+            late_records=class_.late_records,
+            until_consumed_by=topic.spec.retention.until_consumed_by,
+            cleanup_policy=policy if "compact" in policies_in(policy) else None,
+            earlier_consents=consents or None,
+        )
+        return cls(topic, topic.status.retention, wanted)
+
+    @property
+    def spec(self) -> TopicSpec:
+        """The Topic's spec with the consents that count: its own new ones, and a new one of its class."""
+        if not self._consents:
+            return self.topic.spec
+        consents = {key: value for key, value in self._consents.items() if not self._is_earlier(key)}
+        if self._is_lowered and self.had and self.wanted and consents.get(_OF_CLASS) == self.wanted.keep:
+            consents[KEEP] = self.wanted.keep
+            if _extra_ms(self.wanted) >= _extra_ms(self.had):  # else the Topic gives up more than the class asks for
+                consents[RETENTION_MS] = str(self.wanted.longest_ms)
+        consents.pop(_OF_CLASS, None)
+        return self.topic.spec.model_copy(update={"allow_shorter_retention": consents})
+
+    def add_cuts(self, observed: ObservedTopic) -> ObservedTopic:
+        """Add to the observed topic the cuts that no Kafka limit shows: trimming by Sluice, or earlier compaction."""
+        lag = tuple(self._earlier_compaction(observed))
+        if self.had is None and self.wanted is None and not lag:
+            return observed
+        kept = observed.config.get(RETENTION_MS)
+        trimming = tuple(self._find_trimming_cuts(int(kept.value) if kept and kept.value else None))
+        return dataclasses.replace(observed, classed=True, trimming=trimming or lag)
+
+    def complete_plan(self, plan: TopicChanges, observed: ObservedTopic) -> TopicChanges:
+        """Add to the plan the wanted class, the limits of trimming, and further advice in a refusal's message."""
+        problem, wanted = plan.problem, self.wanted
+        if plan.shorter is not None and observed.trimming and wanted and wanted.until_consumed_by:
+            groups = () if any(cut.key == DISK for cut in observed.trimming) else tuple(wanted.until_consumed_by.groups)
+            shorter = dataclasses.replace(plan.shorter, trim_ms=milliseconds(wanted.keep), kept_for=groups)
+            plan = dataclasses.replace(plan, shorter=shorter)
+        elif plan.shorter is not None and observed.trimming:
+            plan = dataclasses.replace(plan, shorter=dataclasses.replace(plan.shorter, compacts=True))
+        if plan.shorter is not None and problem is not None and problem.reason is Reason.SHORTER_RETENTION_REFUSED:
+            notes = () if problem.waiting else self._list_advice(plan.shorter.refused)
+            problem = dataclasses.replace(problem, message=". ".join([problem.message, *notes]))
+        return dataclasses.replace(plan, problem=problem, retention=self.wanted)
+
+    @property
+    def _consents(self) -> Mapping[str, str]:
+        return _consents(self.topic.spec, self.wanted)
+
+    def _is_earlier(self, key: str) -> bool:
+        if self.topic.status.retention_generation == self.topic.generation:
+            return key in self._consents
+        earlier = (self.had.earlier_consents if self.had else None) or {}
+        return key in earlier and earlier[key] == self._consents.get(key)
+
+    @property
+    def _is_lowered(self) -> bool:
+        """Whether the topic stays in its class, and the class has a lower ``keep`` now."""
+        had, wanted = self.had, self.wanted
+        if had is None or wanted is None:
+            return False
+        return had.class_ == wanted.class_ and milliseconds(wanted.keep) < milliseconds(had.keep)
+
+    def _earlier_compaction(self, observed: ObservedTopic) -> Iterator[RetentionCut]:
+        """A compacted topic keeps every record for its lag, which is how it keeps a class's promise."""
+        topic, wanted = self.topic, self.wanted
+        stays_compacted = wanted.cleanup_policy if wanted else self.had or topic.status.floors
+        if stays_compacted:
+            changes = config_changes(topic.spec, topic.status.config_keys, observed.config)
+            lags = find_lowered_lag(changes, observed.config)
+            yield from [RetentionCut(KEEP, in_short(lags[0]), in_short(lags[1]))] if lags else []
+
+    def _find_trimming_cuts(self, in_kafka_ms: int | None) -> Iterator[RetentionCut]:
+        if self.wanted is None or (new := self.wanted.until_consumed_by) is None:
+            return
+        old = self.had.until_consumed_by if self.had else None
+        # Kafka has the cap before the status has it, if the operator stops between the two.
+        if self.had is not None and (old is not None or in_kafka_ms == new.cap_ms(self.wanted.keep)):
+            in_kafka_ms = milliseconds(self.had.keep)
+        if in_kafka_ms is None or in_kafka_ms < 0:
+            yield RetentionCut(KEEP, "unlimited", self.wanted.keep)
+        elif milliseconds(self.wanted.keep) < in_kafka_ms:
+            yield RetentionCut(KEEP, in_short(in_kafka_ms), self.wanted.keep)
+        if old is None:
+            return
+        if set(old.groups) - set(new.groups):
+            yield RetentionCut(GROUPS, ",".join(sorted(old.groups)), ",".join(sorted(new.groups)))
+        if (new.disk_percent or 100) < (old.disk_percent or 100):
+            yield RetentionCut(DISK, old.while_disk_below or _NO_LIMIT, new.while_disk_below)
+
+    def _list_advice(self, refused: tuple[RetentionCut, ...]) -> Iterator[str]:
+        had, wanted = self.had, self.wanted
+        if had is None and wanted and [cut.key for cut in refused] == [KEEP] and wanted.until_consumed_by:
+            yield (
+                "If the Topic was restored from a backup and nothing has changed, add that confirmation. Sluice asks "
+                "for it because the Topic's status, which showed that consumed records were already being deleted, "
+                "is missing"
+            )
+        for cut in refused:
+            if cut.new is not None and self._is_earlier(cut.key) and consents_to(self._consents[cut.key], cut.new):
+                yield (
+                    f"The confirmation of {cut.key} was set before this change, and doesn't apply to it: remove the "
+                    "confirmation, apply the Topic, and set the confirmation again"
+                )
+        if self._is_lowered and had and wanted and _extra_ms(wanted) >= _extra_ms(had):
+            if self._consents.get(_OF_CLASS) != wanted.keep:
+                yield (
+                    f"To confirm the change for all Topics of the class, set {_OF_CLASS}: {wanted.keep} in retention "
+                    f"class {had.class_}"
+                )
+            elif self._is_earlier(_OF_CLASS):
+                yield f"In retention class {had.class_}, {describe_spent_consent(wanted.keep)}"
+        if had and had.at_least and (describe_lowered_floor(had, wanted) or _keep_ms(wanted) < _keep_ms(had)):
+            yield (
+                f"Retention class {had.class_} guaranteed atLeast: {had.at_least} for the topic's existing records, "
+                "and this change can delete them earlier"
+            )
+
+
+def describe_spent_consent(keep: str) -> str:
+    """The message that the consent of a class doesn't count, with the steps to give it again."""
+    return (
+        f"{_OF_CLASS}: {keep} was set before this change, and doesn't apply to it: remove the field, apply the "
+        "MessagingCluster, and set the field again"
+    )
+
+
+def is_consent_spent(had: Mapping[str, Any], keep: str) -> bool:
+    """Whether the class's ``allowShorterKeep`` for this ``keep`` was already set when ``had`` was applied."""
+    return bool((had.get("earlierConsents") or {}).get(_OF_CLASS) == normalize_duration(keep))
+
+
+def with_spent_consent(had: AppliedRetention | None, cluster: MessagingClusterSpec) -> AppliedRetention | None:
+    """The applied retention with its class's ``allowShorterKeep`` marked as used: nobody saw what it would delete."""
+    classes = cluster.retention.classes if cluster.retention else []
+    consent = next((of.allow_shorter_keep for of in classes if had and of.name == had.class_), None)
+    if had is None or consent is None:
+        return had
+    return had.model_copy(
+        update={"earlier_consents": {**(had.earlier_consents or {}), _OF_CLASS: normalize_duration(consent)}}
+    )
+
+
+def is_retention_waiting(refused: frozenset[str]) -> bool:
+    """Whether a change of retention is pending, because one of the ``refused`` config keys affects retention."""
+    return bool(refused & (RETENTION_KEYS | TRIMMING_KEYS | {MIN_LAG}))
+
+
+def applied_retention(
+    topic: Topic, wanted: AppliedRetention | None, refused: frozenset[str]
+) -> AppliedRetention | None:
+    """The class that a topic has in Kafka: ``wanted``, or the former one if retention keys were ``refused``."""
+    if not is_retention_waiting(refused):
+        return wanted
+    if (had := topic.status.retention) is None:
+        return None
+    still = dict((had.earlier_consents or {}).items() & _consents(topic.spec, wanted).items())
+    return had.model_copy(update={"earlier_consents": still or None})
+
+
+def applied_generation(topic: Topic, refused: frozenset[str]) -> int | None:
+    """The generation whose ``allowShorterRetention`` is used up, for ``status.retentionGeneration``."""
+    if topic.spec.retention is not None or not topic.spec.allow_shorter_retention:
+        return None
+    return topic.status.retention_generation if is_retention_waiting(refused) else topic.generation
+
+
+def describe_lowered_floor(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
+    """The notice for a topic whose ``atLeast`` is lower than before, or gone; else None."""
+    if had is None or had.at_least is None:
+        return None
+    now = has.at_least if has else None
+    if now is not None and milliseconds(now) >= milliseconds(had.at_least):
+        return None
+    promise = f"atLeast: {now} of retention class {has.class_}" if has and now else "no atLeast"
+    return (
+        f"the topic had the minimum retention atLeast: {had.at_least} of retention class {had.class_}, and has "
+        f"{promise} now"
+    )
+
+
+def describe_raised_ceiling(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
+    """The notice for a topic whose ``atMost`` is higher than before, or gone; else None."""
+    if had is None or had.at_most is None:
+        return None
+    now = has.at_most if has else None
+    if now is not None and milliseconds(now) <= milliseconds(had.at_most):
+        return None
+    promise = f"atMost: {now} of retention class {has.class_}" if has and now else "no atMost"
+    return (
+        f"the topic had the maximum retention atMost: {had.at_most} of retention class {had.class_}, and has "
+        f"{promise} now. The change also applies to existing records"
+    )
+
+
+def _keep_ms(retention: AppliedRetention | None) -> int:
+    return milliseconds(retention.keep) if retention else 0
+
+
+def _extra_ms(retention: AppliedRetention) -> int:
+    """Milliseconds that unconsumed records stay beyond ``keep``."""
+    return milliseconds(retention.until_consumed_by.at_most) if retention.until_consumed_by else 0
+
+
+def _consents(spec: TopicSpec, wanted: AppliedRetention | None) -> Mapping[str, str]:
+    """Consents that are set now, in the Topic and in its class."""
+    return _own_consents(spec) if wanted is None else wanted.earlier_consents or {}
+
+
+def _own_consents(spec: TopicSpec) -> dict[str, str]:
+    return {
+        key: normalize_duration(value) if key == KEEP else value for key, value in spec.allow_shorter_retention.items()
+    }

@@ -1,0 +1,54 @@
+"""Decide whether an Avro schema reads another one's bytes correctly without knowing which schema wrote them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sluice.schema.avro_types import AvroType, parse_avro
+from sluice.schema.schema_text_and_versions import SchemaText
+
+_SAME_ENCODING: Final = {("int", "long"), ("string", "bytes")}
+"""A writer's type, and a wider one that is encoded alike."""
+
+
+def has_same_layout(reader: SchemaText, writer: SchemaText) -> bool:
+    """Whether each value of ``writer`` keeps its meaning when its bytes are decoded as a value of ``reader``."""
+    try:
+        pairs = [(parse_avro(reader.definition, reader.imports)[0], parse_avro(writer.definition, writer.imports)[0])]
+    except ValueError:
+        return False
+    seen = set(pairs)
+    for read, written in pairs:  # grows
+        if not _fits(read, written):
+            return False
+        fields = ((own.type, other.type) for own, other in zip(read.fields, written.fields, strict=True))
+        inner = {*fields, *zip(read.parts, written.parts, strict=False)} - seen
+        seen |= inner
+        pairs += inner
+    return True
+
+
+def _fits(read: AvroType, written: AvroType) -> bool:
+    """Compare two types, but not the types within them. Symbols and branches may be added at the end."""
+    if read.kind != written.kind and (written.kind, read.kind) not in _SAME_ENCODING:
+        return False
+    if (read.size, read.label, len(read.fields)) != (written.size, written.label, len(written.fields)):
+        return False
+    if read.is_named and not {written.name, _shorten(written.name)} & {_shorten(read.name), *read.aliases}:
+        return False
+    names = {field.name for field in written.fields}
+    if not all(
+        own.name == other.name or (other.name in own.aliases and own.name not in names)
+        for own, other in zip(read.fields, written.fields, strict=True)
+    ):
+        return False
+    places = {branch.name: place for place, branch in enumerate(read.parts)}
+    return (
+        list(read.symbols[: len(written.symbols)]) == list(written.symbols)
+        and len(read.parts) >= len(written.parts)
+        and all(places.get(branch.name, place) == place for place, branch in enumerate(written.parts))
+    )
+
+
+def _shorten(name: str) -> str:
+    return name.rpartition(".")[2]

@@ -1,0 +1,191 @@
+"""Look up what a JSON Schema declares for a position in a value: its types, its format, and its unit of time.
+
+A migration needs this to write a result in the form that the target's schema expects. For example, a timestamp becomes
+a number if the field's ``title`` is ``io.debezium.time.MicroTimestamp``, and a string otherwise.
+
+A *place* is such a position, for example ``value.items[].price``. Start at `JsonPlaces.top`, and go down with
+`JsonPlace.enter` and `JsonPlace.enter_item`. Unlike the formulas of `json_formulas`, places are approximate: they merge
+all branches of ``anyOf``, ``oneOf`` and ``if``. That is safe because each result is validated afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import cached_property
+from itertools import product
+from typing import TYPE_CHECKING, Any, Final
+
+from sluice.schema.format_interface import ChangeVerdict, MigrationChanges, MisfitError, SchemaDifference
+from sluice.schema.time_units import NANOS_IN, UNIT_OF_NAME, differ_only_in_size
+
+if TYPE_CHECKING:
+    from jsonschema_rs import Resolved, Resolver
+
+NUMERIC: Final = frozenset({"integer", "number"})
+_MOST_PAIRS: Final = 20_000
+_TYPE_NAMES: Final = {str: "string", int: "integer", float: "number"}
+_Part = tuple[dict[str, Any], "Resolver"]
+"""An object of a schema, and the resolver of its references."""
+
+
+class JsonPlace:
+    """All subschemas that can apply to one position in a value, from every branch of the schema."""
+
+    def __init__(self, places: JsonPlaces, declarations: list[list[_Part]]) -> None:
+        self._places = places
+        self._parts = [part for parts in declarations for part in parts]
+        self.types = frozenset(_list_types(self._parts))
+        self.choices = frozenset(
+            value for node, _ in self._parts for value in node.get("enum", ()) if isinstance(value, str)
+        )
+        self.formats = frozenset(str(node["format"]) for node, _ in self._parts if "format" in node)
+        self.units = {unit for parts in declarations for unit in _list_units(parts)}
+
+    @property
+    def unit(self) -> str | None:
+        """The unit of a number here, by its ``title``. Raises MisfitError if the alternatives disagree."""
+        if len(self.units) > 1:
+            raise MisfitError("the alternatives in its JSON Schema specify different units for the same time field")
+        return next(iter(self.units), None)
+
+    @cached_property
+    def properties(self) -> dict[str, JsonPlace]:
+        """The declared properties of an object."""
+        declared: dict[str, list[tuple[Any, Resolver]]] = {}
+        for node, resolver in self._parts:
+            for name, part in named.items() if isinstance(named := node.get("properties"), dict) else ():
+                declared.setdefault(name, []).append((part, resolver))
+        return {name: self._places.find(parts) for name, parts in declared.items()}
+
+    @cached_property
+    def others(self) -> JsonPlace:
+        """The place of all properties that aren't declared by name."""
+        return self._places.find(
+            (part, resolver)
+            for node, resolver in self._parts
+            for part in (node.get("additionalProperties"), *(node.get("patternProperties") or {}).values())
+        )
+
+    @cached_property
+    def items(self) -> list[JsonPlace]:
+        """The places of an array's items: one for each item of a tuple, followed by one for all remaining items."""
+        split = [(*_split_items(node), resolver) for node, resolver in self._parts]
+        return [
+            self._places.find((first[at] if at < len(first) else rest, resolver) for first, rest, resolver in split)
+            for at in range(max((len(first) for first, _, _ in split), default=0) + 1)
+        ]
+
+    def enter(self, step: Any) -> JsonPlace:
+        """The place of an object's property."""
+        return self.properties.get(step) or self.others
+
+    def enter_item(self, index: int) -> JsonPlace:
+        """The place of an array's item."""
+        return self.items[min(index, len(self.items) - 1)]
+
+    @property
+    def required(self) -> set[str]:
+        """The properties that some alternative requires."""
+        lists = (node.get("required") for node, _ in self._parts)
+        return {name for names in lists if isinstance(names, list) for name in names}
+
+    @property
+    def has_default(self) -> bool:
+        """Whether the schema states a default."""
+        return any("default" in node for node, _ in self._parts)
+
+
+class JsonPlaces:
+    """The places of one schema. Places are cached by their subschemas, so a recursive schema has a finite number."""
+
+    def __init__(self, root: Resolved) -> None:
+        self._targets: dict[tuple[str, str], tuple[Any, Resolver]] = {}
+        self._places: dict[frozenset[int], JsonPlace] = {}
+        self.top = self.find([(root.contents, root.resolver)])
+
+    def find(self, declarations: Iterable[tuple[Any, Resolver]]) -> JsonPlace:
+        """Return the place that these subschemas describe."""
+        objects = [(node, resolver) for node, resolver in declarations if isinstance(node, dict)]
+        key = frozenset(id(node) for node, _ in objects)  # ids stay unique, since the places keep the objects alive
+        if key not in self._places:
+            self._places[key] = JsonPlace(self, [self._expand(*declaration) for declaration in objects])
+        return self._places[key]
+
+    def _expand(self, first: dict[str, Any], resolver: Resolver) -> list[_Part]:
+        """Return a subschema and all subschemas that it includes through references and combinations."""
+        from jsonschema_rs import ReferencingError
+
+        parts: dict[int, _Part] = {}
+        todo: list[tuple[Any, Resolver]] = [(first, resolver)]
+        for node, scope in todo:  # the loop appends to this list
+            if not isinstance(node, dict) or id(node) in parts:
+                continue
+            own = scope
+            if isinstance(name := node.get("$id"), str) and not scope.base_uri.endswith(name.strip("./#")):
+                with suppress(ReferencingError):  # drafts before 6 have no such keyword
+                    own = scope.lookup(name).resolver
+            parts[id(node)] = node, own
+            for word in ("$ref", "$dynamicRef", "$recursiveRef"):
+                # The schema has compiled, so a reference can only fail here if its draft ignores the keyword.
+                with suppress(ReferencingError):
+                    todo += [self._follow(own, node[word])] if isinstance(node.get(word), str) else []
+            lists = (node[word] for word in ("allOf", "anyOf", "oneOf") if isinstance(node.get(word), list))
+            todo += [(part, own) for some in (*lists, (node.get("then"), node.get("else"))) for part in some]
+        return list(parts.values())
+
+    def _follow(self, resolver: Resolver, reference: str) -> tuple[Any, Resolver]:
+        if (key := (resolver.base_uri, reference)) not in self._targets:
+            target = resolver.lookup(reference)
+            self._targets[key] = target.contents, target.resolver
+        return self._targets[key]
+
+
+def describe_changes(reader: JsonPlace, writer: JsonPlace) -> MigrationChanges:
+    """The properties that only one of two schemas has, and the times whose unit changes."""
+    differences, dropped, defaulted, converted = [], list[str](), list[str](), []
+    todo, seen = [(reader, writer, "value")], {(reader, writer)}
+    for new, old, where in todo:  # the loop appends to this list
+        if len(todo) > _MOST_PAIRS:
+            differences.append(SchemaDifference(ChangeVerdict.UNKNOWN, "", "the schemas are too complex to compare"))
+            break
+        for unit, other in product(sorted(filter(None, old.units)), sorted(filter(None, new.units))):
+            if differ_only_in_size(unit, other) and NANOS_IN[unit] > NANOS_IN[other]:
+                converted.append(f"{where} is converted from {unit} to {other}")
+            elif unit != other:
+                differences.append(
+                    SchemaDifference(ChangeVerdict.BREAKING, where, f"{other} can't represent every value of {unit}")
+                )
+        undeclared = (name for name in old.properties if new.properties and name not in new.properties)
+        dropped += (f"{where}.{name} (kept in the value as an undeclared field)" for name in undeclared)
+        defaulted += (f"{where}.{name}" for name in sorted(new.required - old.required) if new.enter(name).has_default)
+        inner = [(new.enter(name), old.enter(name), f"{where}.{name}") for name in old.properties | new.properties]
+        inner.append((new.others, old.others, f"{where}[]"))
+        count = max(len(new.items), len(old.items))
+        inner += ((new.enter_item(at), old.enter_item(at), f"{where}[]") for at in range(count))
+        for pair in inner:
+            if pair[:2] not in seen:
+                seen.add(pair[:2])
+                todo.append(pair)
+    return MigrationChanges(differences, dropped, defaulted, converted)
+
+
+def _list_types(parts: list[_Part]) -> Iterator[str]:
+    for node, _ in parts:
+        stated = node.get("type", ())
+        yield from [stated] if isinstance(stated, str) else stated
+        for value in (*node.get("enum", ()), node.get("const")) if not stated else ():
+            yield from [_TYPE_NAMES[type(value)]] if type(value) in _TYPE_NAMES else ()
+
+
+def _list_units(parts: list[_Part]) -> set[str | None]:
+    """The units of one declaration; None stands for a number without one."""
+    units: set[str | None] = {unit for node, _ in parts if (unit := UNIT_OF_NAME.get(str(node.get("title"))))}
+    return units or ({None} if NUMERIC.intersection(_list_types(parts)) else set())
+
+
+def _split_items(node: dict[str, Any]) -> tuple[list[Any], Any]:
+    """The schemas of an array's first items, and that of the rest, in any draft."""
+    if isinstance(items := node.get("items"), list):
+        return items, node.get("additionalItems")
+    return first if isinstance(first := node.get("prefixItems"), list) else [], items

@@ -1,0 +1,355 @@
+"""One session of the archive writer, which copies records from Kafka to the bucket.
+
+Three kinds of tasks run concurrently, and share a `WriterProgress`:
+
+- One task *surveys* Kafka: it reads the partitions, their leaders and their offsets, and proposes a restore point.
+- One task for each broker fetches new records, and with lower priority the bases. It passes them to `PackUploads`.
+- `WriterSession.run` commits at a fixed interval, or as soon as all records of the proposed point are fetched.
+
+If a partition or a broker fails, only the affected partitions pause. Any other failure ends the session. The next
+session starts from the last commit in the bucket, so nothing in memory has to be repaired.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from itertools import groupby
+from operator import attrgetter
+from typing import Final
+
+from sluice.kafka.errors import KafkaError, error_from_code
+from sluice.kafka.record_errors import CorruptBatchError, DeniedError, DoubtError
+from sluice.kafka.records.leader_epochs import UNKNOWN
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.wire.connection import Connection
+from sluice.kafka.wire.fetch_loop import OFFSET_OUT_OF_RANGE, fetch_partitions
+from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
+from sluice.plan.archive.commits import KeyId, PartitionId
+from sluice.plan.archive.writer_full_copy_decisions import choose_keys, format_key_day
+from sluice.plan.kafka_types import kafka_uuid
+from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
+from sluice.worker.archiver.batches import CHUNK_BYTES, split_runs
+from sluice.worker.archiver.kafka_metadata_polling import Address, WriterAdmin
+from sluice.worker.archiver.next_commit_state import FollowedPartition, RepairProgress, WriterProgress
+from sluice.worker.archiver.open_transaction_restore_points import PointHistory
+from sluice.worker.archiver.pack_upload_and_fencing import PackUploads, WriterChain
+from sluice.worker.kafka_source import is_only_compacted
+from sluice.worker.source import WantedBatches
+
+log = logging.getLogger(__name__)
+
+_FETCH_BYTES: Final = 8 * 1024 * 1024
+_ALL_FETCHES_BYTES: Final = 24 * 1024 * 1024
+_ROUND_FETCHES: Final = 4
+"""Partitions that are behind share so many fetches. Each share ends with a cut batch, which is fetched again."""
+_WAIT_MS: Final = 500
+"""For records that are known to exist: a broker may have to get them from remote storage."""
+_BASE_TURN: Final = 4
+"""While there is much to follow, one base is fetched after so many other fetches."""
+_PAUSE_SHARE: Final = 0.1
+"""The pause after a small Fetch, and before a survey that an error asks for, as a share of the commits' interval."""
+_PATIENCE_SHARE: Final = 0.5
+"""The time for which a restore point waits for open transactions and new topics, as a share of that interval."""
+
+
+class WriterSession:
+    """Follows the topics from the chain's head on."""
+
+    def __init__(
+        self,
+        assignment: WriterAssignment,
+        chain: WriterChain,
+        packs: PackUploads,
+        points: PointHistory,
+        repairs: Mapping[PartitionId, RepairProgress],
+        admin: WriterAdmin,
+        settings: Callable[[], ConnectionSettings],
+        read_topics: Callable[[], WriterTopics],
+    ) -> None:
+        """``chain`` has fenced. ``settings`` and ``read_topics`` return what the files have at that moment."""
+        self._assignment = assignment
+        self._chain = chain
+        self._packs = packs
+        self._admin = admin
+        self._settings = settings
+        self._read_topics = read_topics
+        self._progress = WriterProgress(chain.head, assignment.keep_seconds, points, repairs)
+        self.committed_repairs = repairs
+        self._patience_ends = 0.0
+        self._pause = assignment.commit_seconds * _PAUSE_SHARE
+        self._fetchers: dict[Address, asyncio.Event] = {}
+        self._tasks: list[asyncio.Task[None]] = []
+        self._survey_due, self._commit_due = asyncio.Event(), asyncio.Event()
+        self._keys: tuple[str, dict[str, KeyId]] = ("", {})
+        self._fetches = 0
+        self._ending = False
+        self._failure: BaseException | None = None
+
+    def end(self) -> None:
+        """Commit what was fetched, and return soon."""
+        self._ending = True
+        self._commit_due.set()
+
+    async def run(self, committed: Callable[[], None]) -> None:
+        """Work until `end`, and call ``committed`` after each commit. If Kafka fails, a last commit comes first."""
+        self._start(asyncio.create_task(self._survey_regularly()))
+        try:
+            due = time.monotonic() + self._assignment.commit_seconds
+            while not self._ending:
+                await _await_event(self._commit_due, due - time.monotonic())
+                due = time.monotonic() + self._assignment.commit_seconds
+                if not self._ending:
+                    await self._commit()
+                    committed()
+            await self._cancel_tasks()
+            if self._failure is None or isinstance(self._failure, KafkaError):
+                await self._commit()
+            if self._failure is not None:
+                raise self._failure
+        finally:
+            await self._cancel_tasks()
+            await self._packs.close()
+
+    def _start(self, task: asyncio.Task[None]) -> None:
+        def note_end(_: object) -> None:
+            if not task.cancelled() and (error := task.exception()) is not None:
+                self._failure = self._failure or error
+                self.end()
+
+        task.add_done_callback(note_end)
+        self._tasks.append(task)
+
+    async def _cancel_tasks(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def _commit(self) -> None:
+        # No await may come between these two calls. The positions have to match the uploaded chunks exactly, and the
+        # fetching tasks advance both.
+        uploads, contents = self._packs.take_uploads(), self._progress.take_contents()
+        repairs = self._progress.describe_repairs()
+        chunks = [chunk for upload in uploads for chunk in await upload]
+        await self._chain.commit(replace(contents, chunks=chunks))
+        self.committed_repairs = repairs
+        for gap in contents.gaps:
+            name = f"{contents.names[gap.place.topic_id]}-{gap.place.partition}"
+            log.warning("gap in %s from offset %d to %d: %s", name, gap.first, gap.end - 1, gap.cause.value)
+
+    async def _survey_regularly(self) -> None:
+        progress, due = self._progress, 0.0
+        while True:
+            if is_regular := time.monotonic() >= due:
+                due = time.monotonic() + self._assignment.commit_seconds
+            if (settings := self._settings()) != self._admin.settings:  # a token was renewed
+                await self._admin.close()
+                self._admin.settings = settings
+            topics, clock = self._read_topics(), self._chain.clock
+            if clock.is_overruled(topics.future_ms):  # the next session begins at the present time
+                self.end()
+                return
+            waited = {
+                partition: partition.position.offset
+                for partition in progress.partitions.values()
+                if partition.is_behind
+            }
+            with_point = is_regular and progress.pending is None and not clock.may_be_backdating()
+            survey = await self._admin.survey(self._assignment, topics, clock.read_ms(), with_point=with_point)
+            if with_point:
+                self._patience_ends = time.monotonic() + self._assignment.commit_seconds * _PATIENCE_SHARE
+            progress.take_survey(topics, survey, with_point=with_point)
+            self._keys = ("", {})
+            for address in {seen.leader for seen in survey.partitions.values()} - self._fetchers.keys():
+                self._fetchers[address] = asyncio.Event()
+                self._start(asyncio.create_task(self._fetch_from(address)))
+            for surveyed in self._fetchers.values():
+                surveyed.set()
+            self._commit_if_complete()
+            if is_regular:
+                await self._copy_positions()
+                await self._explain_standstills(
+                    [partition for partition, offset in waited.items() if partition.stood_at == offset]
+                )
+            await asyncio.sleep(self._pause)
+            await _await_event(self._survey_due, due - time.monotonic())
+
+    async def _copy_positions(self) -> None:
+        """Commit to the group just after a survey: it names topics by name, which must still mean the same topics."""
+        partitions = self._progress.partitions
+        offsets = {
+            followed.name: min(position.offset, followed.position.offset)
+            for place, position in self._chain.head.positions.items()
+            if (followed := partitions.get(place)) is not None and followed.readable
+        }
+        try:
+            await self._admin.alter_group_offsets(self._assignment.group, offsets)
+        except KafkaError as error:
+            log.warning(
+                "the archive writer couldn't commit its offsets, so topics that wait for it keep their records "
+                "longer: %s",
+                error.message,
+            )
+
+    async def _explain_standstills(self, partitions: Sequence[FollowedPartition]) -> None:
+        offsets = {partition.name: partition.position.offset for partition in partitions if partition.readable}
+        reasons = await self._admin.explain_standstills(offsets)
+        for followed in partitions:
+            if offsets.get(followed.name) == followed.position.offset:
+                followed.problem = reasons[followed.name]
+
+    def _commit_if_complete(self) -> None:
+        if time.monotonic() >= self._patience_ends:
+            self._progress.stop_waiting()
+        if self._progress.is_point_complete():
+            self._commit_due.set()
+
+    async def _fetch_from(self, address: Address) -> None:
+        """Follow the partitions that a broker leads, and copy their bases when there is time."""
+        connection: Connection | None = None
+        turn = 0
+        try:
+            while True:
+                is_busy, turn = False, turn + 1
+                try:
+                    if (connection is None or connection.closed) and self._list_readable(address):
+                        connection = await Connection.open(*address, self._settings)
+                    if connection is not None and not connection.closed:
+                        is_busy = await self._fetch(connection, address, base=False)
+                        if not is_busy or turn % _BASE_TURN == 0:
+                            is_busy |= await self._fetch(connection, address, base=True)
+                except (KafkaError, DoubtError, DeniedError) as error:
+                    for partition in self._list_readable(address):
+                        self._suspend(partition, f"{partition.name} can't be read: {error}")
+                self._commit_if_complete()
+                if not is_busy:
+                    await _await_event(self._fetchers[address], self._pause)
+        finally:
+            if connection is not None:
+                connection.close()
+
+    def _list_readable(self, address: Address) -> list[FollowedPartition]:
+        day = format_key_day(self._chain.clock.read_ms())
+        if day != self._keys[0]:
+            self._keys = (day, choose_keys(self._progress.topics.keys, day))
+        partitions = []
+        for partition in self._progress.partitions.values():
+            if partition.readable and partition.seen is not None and partition.seen.leader == address:
+                if partition.place.topic_id in self._keys[1]:
+                    partitions.append(partition)
+                else:
+                    partition.problem = (
+                        f"topic {partition.name.topic} is waiting for its encryption key for {day}. The operator"
+                        " creates these keys, so check that it is running and can use the root key"
+                    )
+        return partitions
+
+    def _suspend(self, partition: FollowedPartition, problem: str) -> None:
+        """Leave a partition alone until the next survey, which a new problem brings forward."""
+        if not partition.problem:
+            self._survey_due.set()
+        partition.problem, partition.readable, partition.stood_at = problem, False, None
+
+    async def _fetch(self, connection: Connection, address: Address, *, base: bool) -> bool:
+        """Fetch once, and return whether more is waiting. Partitions that were served longest ago come first."""
+        await self._packs.await_room()
+        progress = self._progress
+        partitions = [
+            partition for partition in self._list_readable(address) if not base or progress.may_copy_base(partition)
+        ]
+        if not partitions:
+            return False
+        key_ids, keys, survey = self._keys[1], progress.topics.keys, progress.surveys
+        behind = len(partitions) if base else sum(partition.is_behind for partition in partitions)
+        size = max(CHUNK_BYTES, min(_FETCH_BYTES, _ALL_FETCHES_BYTES // len(self._fetchers)))
+        each = max(CHUNK_BYTES, size * _ROUND_FETCHES // max(_ROUND_FETCHES, behind))
+        asked, topics = {}, []
+        for topic_id, of_topic in groupby(sorted(partitions, key=attrgetter("served")), attrgetter("place.topic_id")):
+            as_uuid, wanted = kafka_uuid(topic_id), []
+            for followed in of_topic:
+                offset = followed.find_next(base=base)
+                epoch = UNKNOWN if base else followed.epochs.before(offset)
+                wanted.append(WantedPartition(followed.place.partition, offset, each, epoch))
+                asked[as_uuid, followed.place.partition] = followed, offset, followed.epochs
+            topics.append((as_uuid, wanted))
+        parts = await fetch_partitions(connection, topics, size, _WAIT_MS if behind else 0)
+        self._fetches += 1
+        has_more, taken = False, 0
+        for part in parts:
+            followed, offset, epochs = asked[part.topic_id, part.partition]
+            taken += len(part.records)
+            # A survey or a commit may have moved the partition while the request was under way.
+            if (followed.find_next(base=base), followed.epochs) != (offset, epochs) or not progress.is_following(
+                followed
+            ):
+                continue
+            if base and not progress.may_copy_base(followed):
+                continue
+            if part.error or part.diverging is not None:
+                await self._take_refusal(connection, followed, part, offset)
+                continue
+            followed.stable_end = part.last_stable_offset
+            if not base:
+                followed.checked = survey
+            if part.records:
+                key_id = key_ids[followed.place.topic_id]
+                self._take_records(followed, part, key_id, keys[key_id], base=base)
+                has_more |= followed.find_next(base=base) > offset and (base or followed.is_behind)
+            elif not base and followed.stood_at != offset:
+                followed.problem = ""
+                followed.stood_at = offset if followed.is_behind and taken < size // 2 else None
+        return has_more or taken >= CHUNK_BYTES // 2
+
+    def _take_records(
+        self, followed: FollowedPartition, part: FetchedPartition, key_id: KeyId, key: bytes, *, base: bool
+    ) -> None:
+        end, epochs = (followed.base_end, None) if base else (None, followed.epochs)
+        try:
+            for run in split_runs(
+                part.records, followed.find_next(base=base), end, part.aborted, str(followed.name), epochs
+            ):
+                self._progress.advance(followed, run, part.high_watermark, self._chain.clock.read_ms(), base=base)
+                self._packs.add(followed.place, run, key_id, key, base=base)
+                followed.served = self._fetches
+                if not base:
+                    followed.problem = ""
+        except CorruptBatchError as error:
+            self._suspend(followed, str(error))
+
+    async def _take_refusal(
+        self, connection: Connection, followed: FollowedPartition, part: FetchedPartition, offset: int
+    ) -> None:
+        epochs, start = followed.epochs, followed.seen.start if followed.seen else 0
+        if (there := part.diverging) is not None:
+            wanted = WantedBatches(followed.place.topic_id, followed.name, offset, 0, epochs)
+            is_compacted = await is_only_compacted(connection, wanted, there)
+            if (followed.position.offset, followed.epochs) != (offset, epochs):
+                return
+            if is_compacted:
+                epochs.adopt_earlier(offset, there)
+            else:
+                lost = epochs.lost(offset, there)
+                self._progress.note_replacement(followed, lost.first if lost.exact else min(lost.first, start))
+                self._commit_due.set()
+        elif part.error != OFFSET_OUT_OF_RANGE:
+            self._suspend(followed, error_from_code(part.error, f"fetching {followed.name}").message)
+        elif followed.position.epoch == UNKNOWN and followed.seen is not None and followed.seen.end < offset:
+            self._progress.note_replacement(followed, start)
+        else:
+            self._suspend(
+                followed,
+                f"the leader of {followed.name} doesn't have offset {offset}. If this persists, Kafka has been reset"
+                " to an earlier state. In that case, restore the cluster from the archive, or recreate the topic",
+            )
+
+
+async def _await_event(event: asyncio.Event, seconds: float) -> None:
+    """Wait until the event is set, for ``seconds`` at most, and clear it."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(max(0, seconds)):
+            await event.wait()
+    event.clear()

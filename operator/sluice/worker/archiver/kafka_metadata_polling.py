@@ -1,0 +1,230 @@
+"""The writer's regular look at Kafka: leaders, ends and settings of its topics, and what a restore point needs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from kafka.protocol.metadata import MetadataRequest
+
+from sluice.kafka.admin.acls_scram_quotas import SecurityAdmin
+from sluice.kafka.admin.configs import ConfigAdmin
+from sluice.kafka.admin.groups import GroupAdmin
+from sluice.kafka.admin.offsets import LATEST
+from sluice.kafka.admin.transactions import TransactionAdmin
+from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaUnreachableError
+from sluice.kafka.record_errors import RefusedError
+from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
+from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
+from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
+from sluice.worker.archiver.assignment import OFFSETS_TOPIC, WriterAssignment, WriterTopics
+from sluice.worker.archiver.partition_sizes import read_partition_sizes
+
+_COMPACTION: Final = ("cleanup.policy", "delete.retention.ms")
+_DEFAULT_DELETE_RETENTION_MS: Final = 86_400_000
+Address = tuple[str, int]
+
+
+class SurveyedPartition(NamedTuple):
+    """A partition that can be read: its leader's address, first offset, high watermark and leader epoch."""
+
+    leader: Address
+    start: int
+    end: int
+    epoch: int
+    compacted: bool
+    delete_retention_ms: int
+
+
+@dataclass
+class WriterSurvey:
+    """The state of the writer's topics after ``time_ms``.
+
+    Attributes:
+        places: all partitions that Kafka lists; ``partitions`` has those that can be read.
+        problems: the reasons why others can't. That of a whole topic stands at its partition 0.
+        deleted: the ids of topics that Kafka doesn't have.
+        point: a restore point, if one was asked for, and Kafka told all that belongs in it.
+        groups: with a point, the groups' offsets in all of Kafka's topics, which a later point may need.
+    """
+
+    time_ms: int
+    places: list[PartitionId] = field(default_factory=list)
+    partitions: dict[PartitionId, SurveyedPartition] = field(default_factory=dict)
+    problems: dict[PartitionId, str] = field(default_factory=dict)
+    deleted: set[str] = field(default_factory=set)
+    point: RestorePoint | None = None
+    groups: dict[str, dict[PartitionId, int]] = field(default_factory=dict)
+
+
+class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
+    """The requests of an archive's writer, apart from Fetch."""
+
+    async def locate_brokers(self, assignment: WriterAssignment) -> dict[int, Address]:
+        """The brokers' addresses. Raises `RefusedError` if they belong to another Kafka than the assignment's."""
+        response = await self.read(MetadataRequest(topics=[], allow_auto_topic_creation=False), "cluster")
+        if response.cluster_id != assignment.kafka_id:
+            raise RefusedError(
+                f"the brokers belong to Kafka cluster {response.cluster_id}, but the archive is written from Kafka"
+                f" cluster {assignment.kafka_id}, so the archive writer has stopped. Restore this cluster from the"
+                " archive, or see the Archive's conditions"
+            )
+        return {broker.node_id: (broker.host, broker.port) for broker in response.brokers}
+
+    async def survey(
+        self, assignment: WriterAssignment, given: WriterTopics, now_ms: int, *, with_point: bool
+    ) -> WriterSurvey:
+        """Look at the ``given`` topics. Raises `KafkaError` only if nothing can be said of any."""
+        survey = WriterSurvey(now_ms)
+        groups: dict[str, dict[TopicPartition, int]] = {}
+        acls: list[AclBinding] = []
+        in_kafka: dict[str, TopicDescription] = {}
+        if with_point:  # before the ends: what a group counts as done then has its output below them
+            try:
+                acls = await self._read_recorded_acls()
+                groups = await self._read_groups(assignment.group)
+                in_kafka = await self.describe_topics()
+            except KafkaError as error:
+                survey.problems[RESTORE_POINTS] = f"no restore point can be created: {error.message}"
+        topics, harmless = await self._find_topics(given.names, survey)
+        configs = await self.each_topic_config(dict.fromkeys(topics))
+        places = {TopicPartition(t.name, p.id): p for t in topics.values() for p in t.partitions}
+        starts = await self.each_earliest_offset(list(places), topics)
+        ends = await self.each_offset(dict.fromkeys(places, LATEST), topics=topics)
+        brokers = await self.locate_brokers(assignment)
+        for place, described in places.items():
+            own, config = PartitionId(topics[place.topic].id, place.partition), configs.found.get(place.topic)
+            survey.places.append(own)
+            start, end = starts.found.get(place), ends.found.get(place)
+            if config is None or start is None or end is None or end.offset is None or described.leader not in brokers:
+                failure = configs.errors.get(place.topic) or starts.errors.get(place) or ends.errors.get(place)
+                survey.problems[own] = failure.message if failure else f"partition {place} can't be read at the moment"
+                continue
+            policy, retention = (config[key].value if key in config else None for key in _COMPACTION)
+            survey.partitions[own] = SurveyedPartition(
+                brokers[described.leader],
+                start,
+                end.offset,
+                end.leader_epoch,
+                "compact" in (policy or ""),
+                int(retention or _DEFAULT_DELETE_RETENTION_MS),
+            )
+        if with_point and survey.problems.keys() <= harmless:
+            sizes = await read_partition_sizes(self, places)
+            at_point = [
+                _describe_at_point(survey, topic, configs.found[name], sizes) for name, topic in sorted(topics.items())
+            ]
+            survey.groups = _identify_offsets(groups, in_kafka | topics)
+            offsets = {
+                group: {place: at for place, at in committed.items() if place in survey.partitions}
+                for group, committed in survey.groups.items()
+            }
+            committed_in = {group: at for group, at in offsets.items() if at}
+            others = list_other_topics(in_kafka.values(), topics, given.others)
+            survey.point = RestorePoint(
+                survey.time_ms, at_point, committed_in, acls, len(others), tuple(others[:MOST_OTHER_NAMES])
+            )
+        return survey
+
+    async def _find_topics(
+        self, names: Mapping[str, str], survey: WriterSurvey
+    ) -> tuple[dict[str, TopicDescription], set[PartitionId]]:
+        """The topics that Kafka has, by name, and the problems that leave a restore point whole."""
+        answers = await self.each_topic(sorted(set(names.values())))
+        topics, harmless = {}, set()
+        for topic_id, name in names.items():
+            found, first = answers.found.get(name), PartitionId(topic_id, 0)
+            if name in answers.errors:
+                survey.problems[first] = answers.errors[name].message
+            elif found is not None and found.id == topic_id:
+                topics[name] = found
+            else:
+                survey.deleted.add(topic_id)
+                if found is None or found.id in names:
+                    survey.problems[first] = f"topic {name} was deleted. Its archived records are kept"
+                    harmless.add(first)
+                else:
+                    survey.problems[first] = (
+                        f"topic {name} was deleted and created again. No restore points are created until the operator"
+                        " has generated encryption keys for the new topic"
+                    )
+        return topics, harmless
+
+    async def _read_recorded_acls(self) -> list[AclBinding]:
+        """Kafka refuses this request without Describe on the cluster, and would then hide groups without a word."""
+        try:
+            return select_recorded_acls(await self.describe_acls())
+        except KafkaError as error:
+            if error.code not in NO_ACLS:
+                raise
+            return []
+
+    async def _read_groups(self, own: str) -> dict[str, dict[TopicPartition, int]]:
+        """The offsets of all consumer groups. A broker lists only the groups that it coordinates at that moment."""
+        before = await self._list_coordinators()
+        await self.refresh_brokers()
+        listed = await self.list_groups()
+        if any(leader is None for leader, _ in before) or before != await self._list_coordinators():
+            raise KafkaUnreachableError(
+                f"some consumer groups can't be listed, because a partition of {OFFSETS_TOPIC} has no leader or is"
+                " changing its leader. Check that all brokers are running"
+            )
+        wanted = [group for group, kind in listed.items() if kind != SHARE and group != own]
+        return await self.list_group_offsets(dict.fromkeys(wanted))
+
+    async def _list_coordinators(self) -> list[tuple[int | None, int]]:
+        topic = (await self.describe_topics([OFFSETS_TOPIC])).get(OFFSETS_TOPIC)
+        return [(partition.leader, partition.leader_epoch) for partition in topic.partitions] if topic else []
+
+    async def explain_standstills(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, str]:
+        """The reasons why nothing comes from these offsets on, although the partitions have more."""
+        try:
+            producers = await self.describe_producers(list(offsets)) if offsets else {}
+        except KafkaError as error:
+            unknown = f"probably because of an open transaction whose producer Sluice can't identify: {error.message}"
+            return {place: f"{place} is stuck at offset {offset}, {unknown}" for place, offset in offsets.items()}
+        reasons = {}
+        for place, offset in offsets.items():
+            opened = [(p.transaction_start, p.producer_id) for p in producers[place] if p.transaction_start is not None]
+            reasons[place] = (
+                f"{place} is waiting at offset {offset} for an open transaction of producer {min(opened)[1]}. Check"
+                " that the producer's application is running and committing its transactions. Abort a transaction only"
+                " if kafka-transactions.sh find-hanging lists it, because aborting any other transaction can lose"
+                " records that the application considers written"
+                if opened
+                else f"{place} is stuck at offset {offset}, because its leader isn't sending any records. Check the"
+                " broker"
+            )
+        return reasons
+
+
+def _identify_offsets(
+    groups: Mapping[str, Mapping[TopicPartition, int]], topics: Mapping[str, TopicDescription]
+) -> dict[str, dict[PartitionId, int]]:
+    """The groups' offsets by topic id. Groups share the keys, since several surveys may be kept."""
+    places = {place for committed in groups.values() for place in committed if place.topic in topics}
+    ids = {place: PartitionId(topics[place.topic].id, place.partition) for place in places}
+    return {
+        group: {ids[place]: offset for place, offset in committed.items() if place in ids}
+        for group, committed in sorted(groups.items())
+    }
+
+
+def _describe_at_point(
+    survey: WriterSurvey,
+    topic: TopicDescription,
+    config: Mapping[str, ConfigValue],
+    sizes: Mapping[TopicPartition, int],
+) -> TopicAtPoint:
+    partitions = [survey.partitions[PartitionId(topic.id, partition.id)] for partition in topic.partitions]
+    places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
+    return TopicAtPoint(
+        topic.id,
+        topic.name,
+        min(len(partition.replicas) for partition in topic.partitions),  # a partition that is being moved has more
+        {key: setting.value for key, setting in config.items() if setting.overridden and setting.value is not None},
+        [partition.start for partition in partitions],
+        [partition.end for partition in partitions],
+        [sizes[place] for place in places] if all(place in sizes for place in places) else (),
+    )

@@ -1,0 +1,388 @@
+"""The state that the archive writer's next commit stores: positions, gaps, stuck partitions and a restore point.
+
+A restore point starts as a `PendingPoint`, with the high watermarks that a survey has read. It is only committed once
+the writer has fetched every partition up to there. It is dropped if Kafka has changed those records in the meantime, by
+compaction, deletion or an unclean election, because the archive could then not reproduce that state. A later survey
+proposes the next point.
+
+`plan.archive.writer_full_copy_decisions` explains bases and missed tombstones.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
+from sluice.plan.archive import writer_full_copy_decisions
+from sluice.plan.archive.commits import (
+    RESTORE_POINTS,
+    ArchiveCommit,
+    ArchivePosition,
+    Gap,
+    GapCause,
+    PartitionId,
+    RestorePoint,
+)
+from sluice.plan.archive.repairs import Repair, choose_repair
+from sluice.plan.kafka_types import TopicPartition
+from sluice.worker.archiver.assignment import WriterTopics
+from sluice.worker.archiver.batches import BatchRun
+from sluice.worker.archiver.kafka_metadata_polling import SurveyedPartition, WriterSurvey
+from sluice.worker.archiver.open_transaction_restore_points import GroupOffsets, PointHistory
+
+
+class RepairProgress(NamedTuple):
+    """A partition's ``repair`` and ``repairs`` at a commit. A large repair takes longer than a session lasts."""
+
+    left: Repair | None
+    begun: tuple[Repair, ...]
+
+
+@dataclass(slots=True, eq=False)
+class FollowedPartition:
+    """A partition in one session.
+
+    Attributes:
+        seen: as of the last survey that could read it.
+        readable: whether it is fetched. After an error it waits for the next survey.
+        problem: the reason why it doesn't advance.
+        mark: a time, and the high watermark after that time, which the position is to pass next.
+        checked: the number of the last survey after which a Fetch has confirmed the position's epoch.
+        stable_end: the last stable offset, as of the last Fetch.
+        stood_at: the offset at which a Fetch got nothing, although the partition had more.
+        served: the number of the last Fetch that had records for it.
+        replaced_from: the first offset that Kafka has lost. The next commit ends with the lost records.
+        repair: the damaged offsets that are left to copy again, once no other base is open. ``repairs`` are all that
+            this worker has begun. No commit stores them: the operator asks until the archive has the copies.
+    """
+
+    place: PartitionId
+    name: TopicPartition
+    position: ArchivePosition
+    epochs: LeaderEpochs
+    seen: SurveyedPartition | None = None
+    readable: bool = False
+    problem: str = ""
+    mark: tuple[int, int] | None = None
+    checked: int = 0
+    stable_end: int = -1
+    stood_at: int | None = None
+    served: int = 0
+    replaced_from: int | None = None
+    repair: Repair | None = None
+    repairs: list[Repair] = field(default_factory=list)
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the last survey saw more than was fetched."""
+        return self.seen is not None and self.position.offset < self.seen.end
+
+    def find_next(self, *, base: bool) -> int:
+        """The offset to fetch, for the first copy or for the base."""
+        if base and (repair := self._find_due_repair()):
+            return repair.first
+        return self.position.base_offset if base else self.position.offset
+
+    @property
+    def base_end(self) -> int:
+        """The end of the offsets that are copied a second time."""
+        return repair.end if (repair := self._find_due_repair()) else self.position.base_end
+
+    def move_base_to(self, offset: int) -> None:
+        """Go on with the second copy at this offset."""
+        if repair := self._find_due_repair():
+            self.repair = repair._replace(first=offset) if offset < repair.end else None
+        else:
+            self.position = self.position._replace(base_offset=offset)
+
+    def take_repairs(self, wanted: Sequence[Repair], start: int, *, compacted: bool) -> None:
+        """Begin the next of the operator's requests, and leave out what Kafka has deleted before ``start``."""
+        repair = self.repair
+        if repair is None and not wanted:
+            self.repairs.clear()
+        elif repair is None and (repair := choose_repair(wanted, self.repairs, compacted=compacted)):
+            self.repairs.append(repair)
+        if repair is not None:
+            first, end = max(repair.first, start), min(repair.end, self.position.offset)
+            self.repair = repair._replace(first=first, end=end) if first < end else None
+
+    def _find_due_repair(self) -> Repair | None:
+        return None if writer_full_copy_decisions.has_open_base(self.position) else self.repair
+
+    def move_to(self, position: ArchivePosition) -> None:
+        """Go on elsewhere than after the last batch. Fetches under way are then ignored."""
+        self.position, self.epochs = position, LeaderEpochs(position.offset, position.epoch)
+
+    def pass_mark(self) -> None:
+        """Note the mark's time, if the position has reached it."""
+        if self.mark is not None and self.position.offset >= self.mark[1]:
+            self.position, self.mark = self.position._replace(caught_up_ms=self.mark[0]), None
+
+
+@dataclass(slots=True)
+class PendingPoint:
+    """A restore point of the survey with the number ``survey``. The copy has yet to pass those ``waiting``.
+
+    Attributes:
+        groups: the groups' offsets in all of Kafka's topics.
+        stable_ends: of the partitions that end before an open transaction, below their high watermarks.
+        left_out: the ids of new topics that aren't waited for.
+    """
+
+    point: RestorePoint
+    survey: int
+    partitions: dict[PartitionId, SurveyedPartition]
+    waiting: set[PartitionId]
+    groups: GroupOffsets
+    stable_ends: dict[PartitionId, int] = field(default_factory=dict)
+    left_out: set[str] = field(default_factory=set)
+
+    def leave_out(self, topic_id: str) -> None:
+        """Go on without a new topic."""
+        if topic_id not in self.left_out:
+            self.left_out.add(topic_id)
+            self.waiting -= {place for place in self.waiting if place.topic_id == topic_id}
+
+
+class WriterProgress:
+    """Starts from a commit, and is updated with surveys and fetched runs. It does no I/O."""
+
+    def __init__(
+        self,
+        head: ArchiveCommit,
+        keep_seconds: int,
+        points: PointHistory,
+        repairs: Mapping[PartitionId, RepairProgress],
+    ) -> None:
+        self.topics = WriterTopics(head.names)
+        self.partitions: dict[PartitionId, FollowedPartition] = {}
+        self.pending: PendingPoint | None = None
+        self.surveys = 0
+        self._head = head
+        self._points = points
+        self._keep_seconds = keep_seconds
+        self._base_ms = head.base_ms
+        self._problems = dict(head.stuck)
+        self._gaps: list[Gap] = []
+        self._names = dict(head.names)
+        self._compacted = dict(head.compacted)
+        self._unread: set[PartitionId] = set()
+        for place, position in head.positions.items():
+            self._follow(place, position)
+            if (known := repairs.get(place)) is not None:
+                self.partitions[place].repair, self.partitions[place].repairs = known.left, list(known.begun)
+
+    def describe_repairs(self) -> dict[PartitionId, RepairProgress]:
+        """The repairs that have begun. The next session may go on from there once all fetched runs are committed."""
+        begun = (partition for partition in self.partitions.values() if partition.repairs)
+        return {partition.place: RepairProgress(partition.repair, tuple(partition.repairs)) for partition in begun}
+
+    def take_survey(self, topics: WriterTopics, survey: WriterSurvey, *, with_point: bool) -> None:
+        """Take up new partitions, leave those of other topics, and note what Kafka has deleted."""
+        lasting = {place: text for place, text in self._problems.items() if place == RESTORE_POINTS and not with_point}
+        self.topics, self._problems = topics, lasting | survey.problems
+        self._names |= topics.names
+        self.surveys += 1
+        for place, partition in list(self.partitions.items()):
+            partition.readable = False
+            if place.topic_id not in topics.names:
+                del self.partitions[place]
+                if place.topic_id not in topics.others and partition.seen is not None:
+                    self._note_gap(place, partition.position.offset, partition.seen.end, GapCause.EXPIRED)
+        self._take_up(survey)
+        for place, seen in survey.partitions.items():
+            self._update(self.partitions[place], seen, survey.time_ms)
+        if writer_full_copy_decisions.is_base_round_due(self._base_ms, survey.time_ms, self._keep_seconds):
+            self._base_ms = survey.time_ms
+            for partition in self.partitions.values():
+                partition.position = writer_full_copy_decisions.begin_base(partition.position)
+                self._skip_deleted_base(partition)
+        if self.pending is not None and self._is_lost(self.pending, survey):
+            self.pending = None
+        if self.pending is None and survey.point is not None:
+            places = set(survey.partitions)
+            self.pending = PendingPoint(survey.point, self.surveys, survey.partitions, places, survey.groups)
+
+    def _take_up(self, survey: WriterSurvey) -> None:
+        """Begin at offset 0 if the archive was to have all of a partition, and otherwise where Kafka's log begins."""
+        known = {place.topic_id for place in self.partitions}
+        whole = known | self.topics.created
+        former = {name for topic_id, name in self._names.items() if topic_id not in self.topics.names}
+        former |= {self._names[topic_id] for topic_id in survey.deleted}
+        for place in survey.places:
+            if place not in self.partitions:
+                seen = survey.partitions.get(place)
+                from_zero = place.topic_id in whole or self._names[place.topic_id] in former
+                if from_zero and place not in self._unread:
+                    self._follow(place, ArchivePosition(0, UNKNOWN, caught_up_ms=survey.time_ms))
+                elif seen is not None:
+                    self._follow(place, ArchivePosition(seen.start, UNKNOWN, caught_up_ms=survey.time_ms))
+                else:
+                    self._unread.add(place)
+
+    def _follow(self, place: PartitionId, position: ArchivePosition) -> None:
+        name = TopicPartition(self._names[place.topic_id], place.partition)
+        self.partitions[place] = FollowedPartition(place, name, position, LeaderEpochs(position.offset, position.epoch))
+
+    def _update(self, partition: FollowedPartition, seen: SurveyedPartition, time_ms: int) -> None:
+        position, is_first = partition.position, partition.seen is None
+        partition.seen, partition.readable = seen, partition.replaced_from is None
+        if not partition.readable:
+            return
+        if (
+            is_first
+            and seen.compacted
+            and writer_full_copy_decisions.may_miss_tombstones(position, time_ms, seen.delete_retention_ms)
+        ):
+            position = partition.position = writer_full_copy_decisions.restart_base(position)
+            partition.repair, partition.repairs = None, []
+        if seen.start > position.offset:
+            self._note_gap(partition.place, position.offset, seen.start, GapCause.EXPIRED)
+            partition.move_to(position._replace(offset=seen.start, epoch=UNKNOWN))
+        self._skip_deleted_base(partition)
+        if is_compacted := seen.compacted or partition.place.topic_id in self._compacted:
+            self._compacted[partition.place.topic_id] = seen.delete_retention_ms
+        partition.take_repairs(self.topics.repairs.get(partition.place, ()), seen.start, compacted=is_compacted)
+        if partition.mark is None:
+            partition.mark = (time_ms, seen.end)
+        partition.pass_mark()
+
+    @staticmethod
+    def _skip_deleted_base(partition: FollowedPartition) -> None:
+        position = partition.position
+        if partition.seen is not None and position.base_offset < partition.seen.start:
+            partition.position = position._replace(base_offset=min(partition.seen.start, position.base_end))
+
+    def _is_lost(self, pending: PendingPoint, survey: WriterSurvey) -> bool:
+        """Whether Kafka no longer has records that the point waits for."""
+        return any(
+            place not in self.partitions
+            or place.topic_id in survey.deleted
+            or (place in survey.partitions and survey.partitions[place].end < pending.partitions[place].end)
+            for place in pending.waiting
+        )
+
+    def is_following(self, partition: FollowedPartition) -> bool:
+        """Whether records of a partition are still wanted."""
+        return self.partitions.get(partition.place) is partition and partition.replaced_from is None
+
+    def may_copy_base(self, partition: FollowedPartition) -> bool:
+        """Return whether the partition has an unfinished base that may be fetched now.
+
+        A base of a compacted topic pauses while a restore point is pending. It could be missing records that compaction
+        removed after the point's time, and a restore would prefer it as the latest copy. The exception is the base
+        after missed tombstones, for which the point itself waits.
+        """
+        waits = self.pending is not None and partition.seen is not None and partition.seen.compacted
+        is_open = writer_full_copy_decisions.has_open_base(partition.position) or partition.repair is not None
+        return writer_full_copy_decisions.is_repairing(partition.position) if waits else is_open
+
+    def advance(self, partition: FollowedPartition, run: BatchRun, end: int, now_ms: int, *, base: bool) -> None:
+        """Move past a run that is on its way to the bucket. ``end`` was the high watermark when it was fetched."""
+        position, seen = partition.position, partition.seen
+        at_point = self.pending.partitions.get(partition.place) if self.pending else None
+        if run.has_holes and seen and seen.compacted and at_point and run.first < at_point.end < end:
+            self._spoil_point(partition)  # compaction may have removed a record of the point, in favour of a later one
+        if run.has_holes and seen:  # its settings may have been changed back since
+            self._compacted[partition.place.topic_id] = seen.delete_retention_ms
+        if base:
+            partition.move_base_to(run.end)
+            return
+        partition.position = position._replace(offset=run.end, epoch=run.epoch)
+        if (
+            run.has_holes
+            and seen
+            and writer_full_copy_decisions.may_miss_tombstones(position, now_ms, seen.delete_retention_ms)
+        ):
+            self._note_gap(partition.place, run.first, run.end, GapCause.COMPACTED)
+            partition.position = writer_full_copy_decisions.begin_repair(partition.position)
+            self._skip_deleted_base(partition)
+            self._spoil_point(partition)
+        partition.pass_mark()
+
+    def _spoil_point(self, partition: FollowedPartition) -> None:
+        """Drop the pending point, which would be wrong for this partition. A new topic is only left out of it."""
+        if self.pending is not None and self._points.may_leave_out(partition.place.topic_id):
+            self.pending.leave_out(partition.place.topic_id)
+        else:
+            self.pending = None
+
+    def note_replacement(self, partition: FollowedPartition, first: int) -> None:
+        """Note that Kafka has lost the records from ``first`` on."""
+        partition.replaced_from, partition.readable, self.pending = first, False, None
+
+    def stop_waiting(self) -> None:
+        """Stop waiting for open transactions and for new topics, so that they don't delay the point for all topics.
+
+        A partition with an open transaction then ends before that transaction, and a new topic is left out. This is
+        safe because Kafka only compacts below the last stable offset: no record before that end was replaced by one
+        after it.
+        """
+        if self.is_point_complete() or (pending := self.pending) is None:
+            return
+        for place in list(pending.waiting):
+            partition, at_point = self.partitions[place], pending.partitions[place]
+            is_sound = partition.checked >= pending.survey and not writer_full_copy_decisions.is_repairing(
+                partition.position
+            )
+            if is_sound and 0 <= partition.stable_end <= partition.position.offset < at_point.end:
+                pending.stable_ends[place] = partition.position.offset
+            elif self._points.may_leave_out(place.topic_id):
+                pending.leave_out(place.topic_id)
+
+    def is_point_complete(self) -> bool:
+        """Whether the copy has passed the pending point. A point that can't be right any more is dropped."""
+        if (pending := self.pending) is None:
+            return False
+        for place in list(pending.waiting):
+            partition, at_point = self.partitions[place], pending.partitions[place]
+            position, end = partition.position, pending.stable_ends.get(place, at_point.end)
+            if position.offset < end or partition.checked < pending.survey:
+                continue
+            if UNKNOWN < at_point.epoch < partition.epochs.before(end):
+                self.pending = None  # a later leader wrote other records at these offsets
+                return False
+            if not writer_full_copy_decisions.is_repairing(position):
+                pending.waiting.remove(place)
+        return not pending.waiting
+
+    def take_contents(self) -> ArchiveCommit:
+        """The next commit, without its chunks and its place in the chain."""
+        point = None
+        if self.is_point_complete() and (pending := self.pending) is not None:
+            point = self._points.complete(pending.point, pending.groups, pending.stable_ends, pending.left_out)
+            self.pending = None
+        gaps, self._gaps = self._gaps, []
+        stuck = {
+            place: partition.problem for place, partition in self.partitions.items() if partition.problem
+        } | self._problems
+        named = {place.topic_id for place in (*self.partitions, *stuck, *(gap.place for gap in gaps))}
+        contents = replace(
+            self._head,
+            names={topic_id: name for topic_id, name in self._names.items() if topic_id in named},
+            positions={place: partition.position for place, partition in self.partitions.items()},
+            base_ms=self._base_ms,
+            gaps=gaps,
+            point=point,
+            stuck=stuck,
+            compacted={topic_id: time_ms for topic_id, time_ms in self._compacted.items() if topic_id in named},
+        )
+        # A `Replaced` gap only cuts the chunks of earlier commits. This commit may still contain lost records, so the
+        # gap goes into the next one.
+        for partition in self.partitions.values():
+            if (first := partition.replaced_from) is not None:
+                self._note_gap(partition.place, first, partition.position.offset, GapCause.REPLACED)
+                partition.move_to(
+                    writer_full_copy_decisions.move_back(partition.position, first, partition.epochs.before(first))
+                )
+                partition.replaced_from, partition.mark, self.pending = None, None, None
+                partition.repair, partition.repairs = None, []
+        return contents
+
+    def _note_gap(self, place: PartitionId, first: int, end: int, cause: GapCause) -> None:
+        if self._gaps and self._gaps[-1] == Gap(place, self._gaps[-1].first, first, cause):
+            first = self._gaps.pop().first
+        if first < end:
+            self._gaps.append(Gap(place, first, end, cause))

@@ -1,0 +1,122 @@
+"""Scans of partitions that read their records without copying them, as deduplication needs."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from sluice.concurrent_tasks import run_concurrently
+from sluice.kafka.records.leader_epochs import LeaderEpochs
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.worker.assignment import WorkerLimits
+from sluice.worker.errors import GaveUpError
+from sluice.worker.selection.pass_through_or_repack import Follow, PartitionSelection
+from sluice.worker.source import BatchSource, FetchedBatches, MissingOffsets, WantedBatches
+
+if TYPE_CHECKING:
+    from sluice.kafka.records.codec import Mask
+    from sluice.kafka.records.columns import RecordColumns
+
+
+@dataclass(frozen=True, slots=True)
+class ScanCallbacks:
+    """A scan's callbacks: ``goes_on`` returns whether to continue, and ``moved`` is called on progress."""
+
+    goes_on: Callable[[], bool]
+    moved: Callable[[], None]
+
+
+@dataclass(slots=True)
+class PartitionScan:
+    """A scan of one partition from ``position`` to the end of ``selection``. ``take`` receives the records.
+
+    Records of the producers ``without`` are passed over. ``follow`` as in `PartitionCopy`.
+    """
+
+    topic_id: str
+    place: TopicPartition
+    position: int
+    selection: PartitionSelection
+    take: Callable[[RecordColumns, Mask], None]
+    without: frozenset[int] = frozenset()
+    follow: Follow | None = None
+
+    @property
+    def left(self) -> int:
+        """The number of offsets that are still to be read."""
+        return max(0, self.selection.end - self.position)
+
+    async def advance(self, part: FetchedBatches | MissingOffsets) -> None:
+        """Take the fetched batches, and move past them."""
+        if isinstance(part, MissingOffsets):  # if the lost records had to be copied, the copy itself reports it
+            self.position = self.selection.end if part.first is None else min(part.first, self.selection.end)
+            return
+        selection, before = self.selection, self.position
+        if self.follow is not None:
+            selection = replace(selection, end=await self.follow(part.records, before, part.aborted))
+        for batches, position, following in selection.groups(part.records, before, part.aborted, self.without):
+            if batches:
+                for columns, there in selection.opened_in_parts(batches, position):
+                    self.take(columns, there)
+                    await asyncio.sleep(0)
+            self.position = following
+
+
+async def run_scans(
+    source: BatchSource, scans: Sequence[PartitionScan], limits: WorkerLimits, watch: ScanCallbacks
+) -> None:
+    """Run the scans to their ends, or until ``watch`` stops them. Records that expire meanwhile are skipped.
+
+    Raises:
+        DoubtError: the source can't be read now.
+        GaveUpError: nothing comes.
+        CorruptBatchError: bytes are damaged.
+    """
+    unread = {scan.place: scan for scan in scans if scan.left}
+    groups = [{place: unread[place] for place in group} for group in source.group(unread)]
+    await run_concurrently(*(_scan_group(source, group, limits, watch) for group in groups))
+
+
+async def resume_scans(
+    source: BatchSource,
+    scans: Sequence[PartitionScan],
+    reached: dict[TopicPartition, int],
+    limits: WorkerLimits,
+    watch: ScanCallbacks,
+) -> None:
+    """Run scans from the offsets that earlier sessions have ``reached``, and update those even on failure."""
+    for scan in scans:
+        scan.position = max(scan.position, reached.get(scan.place, 0))
+    try:
+        await run_scans(source, scans, limits, watch)
+    finally:
+        reached.update((scan.place, scan.position) for scan in scans)
+
+
+async def _scan_group(
+    source: BatchSource, scans: dict[TopicPartition, PartitionScan], limits: WorkerLimits, watch: ScanCallbacks
+) -> None:
+    moved, turn = time.monotonic(), 0
+    while watch.goes_on() and (unread := [scan for scan in scans.values() if scan.left]):
+        turn = (turn + 1) % len(unread)  # the first partition may fill the whole answer
+        left = sum(scan.left for scan in unread)
+        size = 1 if left == 1 else limits.fetch_bytes  # a single record needs a single batch
+        wanted = [WantedBatches(s.topic_id, s.place, s.position, size, LeaderEpochs()) for s in unread]
+        async with aclosing(source.read(wanted[turn:] + wanted[:turn], limits.fetch_bytes)) as parts:
+            async for place, part in parts:
+                if not isinstance(part, RestoreNote):
+                    await scans[place].advance(part)
+        if sum(scan.left for scan in unread) < left:
+            moved = time.monotonic()
+            watch.moved()
+        elif time.monotonic() - moved > limits.stall_seconds:
+            waiting = [f"{s.place} at offset {s.position} of {s.selection.end}" for s in unread]
+            raise GaveUpError(
+                f"no records arrived for {limits.stall_seconds} s during the scan of these partitions:"
+                f" {', '.join(waiting[:5])}"
+            )

@@ -1,0 +1,82 @@
+"""A worker's knowledge of its partitions' keys and of the target, read once and kept across sessions."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from sluice.concurrent_tasks import run_concurrently
+from sluice.plan.kafka_types import TopicPartition
+from sluice.worker.assignment import WorkerLimits
+from sluice.worker.deduplication_scans import PartitionScan, ScanCallbacks, resume_scans, run_scans
+from sluice.worker.partition import PartitionCopy
+from sluice.worker.selection.deduplication import Deduplicator
+from sluice.worker.selection.deduplication_hash_table import EntryBudget
+from sluice.worker.selection.pass_through_or_repack import PartitionSelection
+from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.source import BatchSource, SearchableSource
+
+_ANY_SIZE: Final = 2**31 - 1
+
+
+class SeenKeys:
+    """The deduplicators of all partitions of a worker."""
+
+    def __init__(self, limits: WorkerLimits) -> None:
+        self._limits = limits
+        self._room = EntryBudget()
+        self._deduplicators: dict[TopicPartition, Deduplicator] = {}
+        self._reached: dict[TopicPartition, int] = {}
+
+    def of(self, source: TopicPartition, rules: RecordRules) -> Deduplicator:
+        """Deduplication state of a partition whose records follow ``rules``."""
+        if source not in self._deduplicators:
+            mark = f"{source.topic}/{source.partition}"
+            self._deduplicators[source] = Deduplicator(rules, mark, self._room.take)
+        return self._deduplicators[source]
+
+    async def learn(
+        self, source: BatchSource, target: SearchableSource, partitions: Sequence[PartitionCopy], watch: ScanCallbacks
+    ) -> None:
+        """Scan the rest of the range and the target for deduplication. Raises as `run_scans` and `EntryBudget.take`.
+
+        Of the range only what isn't copied yet matters: a record is its key's last if no later one follows it.
+        """
+        left = [p for p in partitions if not p.done]
+        await run_concurrently(self._learn_ranges(source, left, watch), self.learn_target(target, left, watch))
+
+    async def _learn_ranges(
+        self, source: BatchSource, partitions: Sequence[PartitionCopy], watch: ScanCallbacks
+    ) -> None:
+        scans = [
+            PartitionScan(p.route.source_id, p.source, p.position, p.selection, keys.learn_range, follow=p.follow)
+            for p in partitions
+            if (keys := self._deduplicators[p.source]).scans_range
+        ]
+        await resume_scans(source, scans, self._reached, self._limits, watch)
+
+    async def learn_target(
+        self, target: SearchableSource, partitions: Sequence[PartitionCopy], watch: ScanCallbacks
+    ) -> None:
+        """Read what has been written to the target since it was last read. Raises as `learn`."""
+        scans: list[tuple[Deduplicator, PartitionScan]] = []
+        for p in partitions:
+            deduplicator = self._deduplicators[p.source]
+            if not deduplicator.scans_target:
+                continue
+            place = p.destinations[0].place  # rules that look at the target are refused with other routing
+            end = await target.end_offset(place)  # first, so that what is found by time can't be behind it
+            start = deduplicator.scanned
+            if start is None:
+                # Records before the first that is this late are all older than what is copied.
+                start = await target.first_offset(place, None if deduplicator.scans_older else p.selection.from_ms)
+                start = end if start is None else start
+            selection = PartitionSelection(end, None, None, _ANY_SIZE, str(place))
+            own = frozenset(deduplicator.own)
+            scan = PartitionScan(p.route.target_id, place, start, selection, deduplicator.learn_target, own)
+            scans.append((deduplicator, scan))
+        try:
+            await run_scans(target, [scan for _, scan in scans], self._limits, watch)
+        finally:
+            for deduplicator, scan in scans:
+                deduplicator.scanned = max(scan.position, deduplicator.scanned or 0)

@@ -1,0 +1,142 @@
+"""Validates and reads the values of whole batches, each with the version of the schema that wrote it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import cache, lru_cache
+from itertools import repeat
+from typing import Any, Final, cast
+
+import numpy as np
+import orjson
+
+from sluice.api.choices import SchemaFormat
+from sluice.kafka.records.avro_batches import read_payloads, validate_payloads
+from sluice.kafka.records.codec import ByteRanges, Mask
+from sluice.kafka.records.columns import RecordColumns
+from sluice.kafka.records.schema_id_framing import FrameGroup, group_by_frame
+from sluice.schema.avro import AvroSchema
+from sluice.schema.format_interface import NOT_JSON, CompiledSchema, MisfitError, NotJsonError, Violation
+from sluice.schema.json_schema import JsonSchema
+from sluice.schema.record_schema_version_lookup import VersionFinder
+from sluice.schema.schema import Schema
+
+Findings = list[tuple[int, Violation]]
+"""Indexes of invalid records, and why they are."""
+ReadValue = tuple[int, Any, dict[str, Any]]
+"""A record's index, its value or the MisfitError of it, and the variables that name the value's version."""
+NO_VERSION: Final = dict.fromkeys(("schemaId", "schemaVersion"))
+
+
+class ValueVersions:
+    """The values of one topic by their versions. Methods raise `CorruptBatchError` if headers are damaged."""
+
+    def __init__(self, schema: Schema) -> None:
+        self.finder = VersionFinder(schema)
+        self._plain = schema.format == SchemaFormat.JSON_SCHEMA and not self.finder.listed
+
+    def group(self, columns: RecordColumns, among: Mask) -> list[FrameGroup]:
+        """Group the values of the records ``among`` by their frames. Tombstones are in no group."""
+        if self.finder.framed:
+            return group_by_frame(columns, among, indexed=self.finder.indexed, headers=self.finder.reads_headers)
+        rows = np.flatnonzero(among & (columns.value_sizes >= 0))
+        values = ByteRanges(columns.data, columns.values[rows], columns.count_at[rows])
+        return [FrameGroup(None, rows, values)] if len(rows) else []
+
+    def validate(self, columns: RecordColumns, among: Mask) -> Findings:
+        """The records ``among`` whose values don't match their own version, in no particular order."""
+        findings: Findings = []
+        for group in self.group(columns, among):
+            try:
+                found = _validate_each(self.finder.find_writer(group.frame), group.payloads)
+            except MisfitError as error:
+                found = dict.fromkeys(range(len(group.rows)), (str(error), str(error)))
+            findings += (self.explain(columns, group, number, why) for number, why in found.items())
+        return findings
+
+    def explain(self, columns: RecordColumns, group: FrameGroup, number: int, why: Violation) -> tuple[int, Violation]:
+        """The finding for the record at place ``number`` of a group, with hints at its framing."""
+        row = int(group.rows[number])
+        begin, middle, end = int(columns.values[row]), int(columns.count_at[row]), int(columns.ends[row])
+        return row, self.finder.explain(why, group.frame, columns.data[begin:middle], columns.data[middle:end])
+
+    def read(self, columns: RecordColumns, among: Mask, fields: frozenset[str] | None = None) -> Iterator[ReadValue]:
+        """The values of the records ``among`` in order, in the current version's shape; None for a tombstone.
+
+        ``fields``: the top-level fields that are needed, if not all are.
+        """
+        sources: list[Iterator[ReadValue]] = []
+        labels = np.full(len(columns), -1)
+        for label, group in enumerate(self.group(columns, among)):
+            labels[group.rows] = label
+            sources.append(self.read_group(columns, group, fields, own_shape=False))
+        sources.append(zip(np.flatnonzero(among & (labels < 0)).tolist(), repeat(None), repeat(NO_VERSION)))
+        return map(next, map(sources.__getitem__, labels[among].tolist()))
+
+    def read_group(
+        self, columns: RecordColumns, group: FrameGroup, fields: frozenset[str] | None, *, own_shape: bool
+    ) -> Iterator[ReadValue]:
+        """As `read`, for one group. With ``own_shape``, values have their writer's shape, and nothing is rounded."""
+        finder, frame = self.finder, group.frame
+        names = {**NO_VERSION, "schemaId": frame.name if frame and isinstance(frame.name, int) else None}
+        try:
+            version = finder.find(frame)
+            if finder.listed:
+                names |= {"schemaVersion": version.number} | ({} if version.id is None else {"schemaId": version.id})
+            if self._plain:
+                parse = cast(JsonSchema, finder.compile(version)).parse_with_units if own_shape else parse_json
+                values = apply_each(parse, group.payloads)
+            else:
+                writer = finder.find_writer(frame)
+                values = _read_each(None if own_shape else finder.compile(finder.current), writer, group, fields)
+        except MisfitError as error:
+            values = repeat(error)
+        for number, (row, value) in enumerate(zip(group.rows.tolist(), values, strict=False)):
+            if isinstance(value, MisfitError):
+                yield row, type(value)(self.explain(columns, group, number, (str(value), ""))[1][0]), names
+            else:
+                yield row, value, names
+
+
+@cache
+def compile_versions(schema: Schema) -> ValueVersions:
+    """The versions of a schema, cached for all partitions. Each is compiled when a record names it."""
+    return ValueVersions(schema)
+
+
+def apply_each(function: Callable[[bytes], Any], payloads: ByteRanges) -> Iterator[Any]:
+    """The function's result for each payload, or the MisfitError that it raises."""
+    data = bytes(payloads.data)
+    for begin, end in zip(payloads.begins.tolist(), payloads.ends.tolist(), strict=True):
+        try:
+            yield function(data[begin:end])
+        except MisfitError as error:
+            yield error
+
+
+def _validate_each(writer: CompiledSchema, payloads: ByteRanges) -> dict[int, Violation]:
+    if isinstance(writer, AvroSchema):
+        return {number: (why, why) for number, why in validate_payloads(writer, payloads).items()}
+    return {number: why for number, why in enumerate(apply_each(writer.validate, payloads)) if why is not None}
+
+
+def _read_each(
+    reader: CompiledSchema | None, writer: CompiledSchema, group: FrameGroup, fields: frozenset[str] | None
+) -> Iterator[Any]:
+    """Without a reader, values are read exactly as they were written."""
+    if isinstance(reader, AvroSchema | None) and isinstance(writer, AvroSchema):
+        return read_payloads((reader or writer).resolve(writer, fields), group.payloads, exactly=reader is None)
+    return apply_each(writer.read_exactly if reader is None else _make_reader(reader, writer), group.payloads)
+
+
+@lru_cache(1024)
+def _make_reader(reader: CompiledSchema, writer: CompiledSchema) -> Callable[[bytes], Any]:
+    return reader.make_reader(writer)
+
+
+def parse_json(payload: bytes) -> Any:
+    """Parse any JSON, or raise MisfitError."""
+    try:
+        return orjson.loads(payload)
+    except orjson.JSONDecodeError:
+        raise NotJsonError(NOT_JSON) from None

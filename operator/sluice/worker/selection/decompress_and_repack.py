@@ -1,0 +1,320 @@
+"""Opening batches: their records are decompressed, selected, changed and repacked."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import chain
+from operator import attrgetter
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from sluice.kafka.record_errors import CorruptBatchError, RefusedError
+from sluice.kafka.records.codec import ByteRanges, Ints, Mask
+from sluice.kafka.records.columns import BatchColumns, ExpansionFactor, RecordColumns, TooMuchError, scan_columns
+from sluice.kafka.records.compression import choose_codec
+from sluice.kafka.records.packing import pack_batches
+from sluice.plan.replay.position.expression_problems import ProblemCount, sum_problems
+from sluice.worker.pace.original_timing import Grain, no_grain
+from sluice.worker.pace.records_and_bytes_limiter import Ceiling
+from sluice.worker.selection.deduplication import Deduplicator, SiftedRecords, keep_all
+from sluice.worker.selection.expression_match import compile_expressions
+from sluice.worker.selection.header_changes import HeaderEdit
+from sluice.worker.selection.key_and_header_match import compile_matcher
+from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.selection.schema_conversion import TOO_LARGE, convert_and_validate
+from sluice.worker.selection.schema_validation import Wrong, compile_validators, dead_letters
+from sluice.worker.selection.selected_batches import NOTHING, OutputBatch
+from sluice.worker.selection.share_group_originals import ERROR_HEADERS
+from sluice.worker.selection.split_by_rate_limit import pack_portions
+from sluice.worker.selection.target_partition_choice import RoutedRecords, Routing
+
+_STEP: Final = ((NOTHING, 0),)
+
+
+class _Opened(NamedTuple):
+    """Opened batches: the records as they were ``fetched``, and as rules judge them, with the rules' results."""
+
+    batches: BatchColumns
+    fetched: RecordColumns
+    columns: RecordColumns
+    in_range: Mask
+    sifted: SiftedRecords
+    problems: Sequence[ProblemCount]
+
+
+@dataclass(frozen=True, slots=True)
+class BatchOpener:
+    """Filters and repacks a partition's batches, for offsets before ``end`` and times in ``[from_ms, to_ms)``.
+
+    ``limit`` is the target's largest batch in bytes, and ``expansion`` tracks the compression ratio. The other fields
+    are those of `PartitionSelection`.
+    """
+
+    end: int
+    from_ms: int | None
+    to_ms: int | None
+    rules: RecordRules
+    limit: int
+    where: str
+    source: str
+    deduplicator: Deduplicator | None = None
+    routing: Routing | None = None
+    grain_ms: Grain = no_grain
+    expansion: ExpansionFactor = field(default_factory=ExpansionFactor)
+    codecs: Sequence[int | None] = ()
+    ceiling: Ceiling | None = None
+    select: Callable[[Ints], Mask] | None = None
+
+    def output_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
+        """Batches to write from ``batches``, after which the position is ``following``.
+
+        Unchanged batches that are available ``whole`` are sent as they are; the rest is packed into as few as possible.
+
+        Raises:
+            CorruptBatchError: the bytes are damaged.
+            RefusedError: a record is too large for the target.
+            InvalidRecordError: a value is invalid, or can't be judged by, and the replay is to fail then.
+        """
+        while True:  # with a ceiling, the batches are opened again for each few portions
+            try:
+                outputs = self._open_batches(batches, position, following)
+                output = next(outputs)  # all that takes memory is done by then
+            except TooMuchError:
+                if len(batches.records) == 1:
+                    raise RefusedError(f"{self.where}, offset {batches.base_offsets[0]}: {TOO_LARGE}") from None
+                some, others = batches.halves()
+                between = min(max(some.next_offset, position), following)
+                yield from self.output_batches(some, position, between)
+                yield from self.output_batches(others, between, following)
+                return
+            for batch in chain((output,), outputs):
+                position = batch.next_offset
+                yield batch
+            if self.ceiling is None or position >= following:
+                return
+
+    def _open_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
+        """At least one batch, and all unless there is a ceiling. `TooMuchError` comes only before the first."""
+        fetched = self._scan(batches)
+        columns, in_range, selected, nowhere, problems = self._select(fetched, batches, position)
+        try:
+            sifted = self.deduplicator.sift(columns, selected) if self.deduplicator is not None else keep_all(selected)
+        except CorruptBatchError as error:
+            raise self._locate_error(error, batches) from None
+        if nowhere is not None:  # routing counts them
+            sifted = replace(sifted, wanted=sifted.wanted | nowhere)
+        opened = _Opened(batches, fetched, columns, in_range, sifted, problems)
+        if self.ceiling is None:
+            return self._pack_opened(opened, position, following)
+        offsets = columns.offsets[sifted.wanted].tolist()
+        return iter(pack_portions(self.ceiling, partial(self._pack_between, opened), offsets, position, following))
+
+    def _pack_between(self, opened: _Opened, position: int, following: int) -> Iterator[OutputBatch]:
+        """As `_pack_opened`, for those of the records that lie between the two positions."""
+        offsets, sifted = opened.columns.offsets, opened.sifted
+        within = (offsets >= position) & (offsets < following)
+        some = SiftedRecords(sifted.wanted & within, sifted.superseded & within, sifted.present & within)
+        return self._pack_opened(opened._replace(in_range=opened.in_range & within, sifted=some), position, following)
+
+    def _pack_opened(self, opened: _Opened, position: int, following: int) -> Iterator[OutputBatch]:
+        """Convert, validate, route and pack the wanted records. The last batch brings the position to ``following``."""
+        batches, letters, columns, in_range, sifted, problems = opened
+        wanted = sifted.wanted
+        wrong: Wrong = ()
+        try:
+            # Last: what isn't written anyway needn't be right. What depends on where a record goes, routing judges.
+            if self.rules.mappings or (self.rules.values is not None and self.rules.values.schema is not None):
+                columns, wanted, wrong = convert_and_validate(self.rules, columns, wanted, self._partition, self.where)
+            chosen = np.nonzero(wanted)[0]
+            ways = self.routing.route(columns, chosen) if self.routing is not None else None
+            tails = self._tails(columns, chosen) if ways is None else self._tails(ways.columns, ways.chosen)
+        except CorruptBatchError as error:
+            raise self._locate_error(error, batches) from None
+        filtered = in_range & ~(sifted.wanted | sifted.superseded | sifted.present)
+        passed = [_passed(mask, chosen) for mask in (filtered, sifted.superseded, sifted.present)]
+        if self.routing is not None and ways is not None:
+            left_out, superseded, present = (int(of[-1]) for of in passed)
+            step = OutputBatch(NOTHING, 0, following, left_out, superseded, present + ways.repeated, copies=ways.copies)
+            step.exhausted, step.unroutable, step.unresolvable = ways.exhausted, ways.unroutable, ways.unresolvable
+            step.samples, step.problems = ways.samples, _sum_between(problems, position, following)
+            self._add_invalid(step, letters, [*wrong, *ways.wrong], batches.codec)
+            yield from _ending_together(self._pack_routed(ways, tails, batches.codec, self.routing), position, step)
+            return
+        positions = [*columns.offsets[chosen].tolist(), following]
+        written = 0
+        counted = [0] * len(passed)
+        for view, count in self._pack(batches, columns, wanted, tails) if len(chosen) else _STEP:
+            written += count
+            now = [int(of[written]) for of in passed]
+            left_out, superseded, present = (a - b for a, b in zip(now, counted, strict=True))
+            output = OutputBatch(view, count, positions[written], left_out, superseded, present)
+            counted = now
+            output.problems, position = _sum_between(problems, position, output.next_offset), output.next_offset
+            mine = [finding for finding in wrong if columns.offsets[finding[0]] < output.next_offset]
+            wrong = wrong[len(mine) :]
+            self._add_invalid(output, letters, mine, batches.codec)
+            yield output
+
+    def opened(self, batches: BatchColumns, position: int) -> tuple[RecordColumns, tuple[ProblemCount, ...], Mask]:
+        """Parse ``batches``. Returns their records, the expression's problems, and a mask of the selected records.
+
+        Raises:
+            CorruptBatchError: the bytes are damaged.
+            InvalidRecordError: an expression says nothing about a record, and the replay is to fail then.
+            TooMuchError: as `BatchColumns.unpacked`.
+        """
+        columns, _, selected, _, problems = self._select(self._scan(batches), batches, position)
+        return columns, sum_problems(problems), selected
+
+    @property
+    def _partition(self) -> int:
+        return int(self.source.rpartition("/")[2])
+
+    def _scan(self, batches: BatchColumns) -> RecordColumns:
+        columns = scan_columns(batches, self.where)
+        self.expansion.factor = max(1.0, len(columns.data) / max(1, batches.packed_bytes))
+        return columns
+
+    def _select(
+        self, columns: RecordColumns, batches: BatchColumns, position: int
+    ) -> tuple[RecordColumns, Mask, Mask, Mask | None, Sequence[ProblemCount]]:
+        """The records; those in range; those selected; the pointers that lead nowhere; and each record's problem.
+
+        Of the pointers that lead nowhere, only Kafka's error headers can be judged.
+        """
+        among = in_range = self._in_range(columns, position)
+        nowhere = None
+        problems: Sequence[ProblemCount] = ()
+        try:
+            if self.routing is not None and self.routing.originals is not None:
+                columns, nowhere = self.routing.originals.restore(columns, in_range)
+                among = in_range & ~nowhere
+                kafkas = tuple(rule for rule in self.rules.headers if rule.name.startswith(ERROR_HEADERS))
+                nowhere = compile_matcher(RecordRules(headers=kafkas)).select(columns, nowhere)
+            selected = compile_matcher(self.rules).select(columns, among)
+            if self.rules.expression is not None:
+                evaluator = compile_expressions(self.rules.expression, self.rules.read_by)
+                selected, problems = evaluator.select(columns, selected, self._partition, self.where)
+        except CorruptBatchError as error:
+            raise self._locate_error(error, batches) from None
+        return columns, in_range, selected, nowhere, problems
+
+    def _locate_error(self, error: CorruptBatchError, batches: BatchColumns) -> CorruptBatchError:
+        return CorruptBatchError(f"{self.where}, offset {batches.base_offsets[0]} or after: {error}")
+
+    def _add_invalid(self, output: OutputBatch, columns: RecordColumns, wrong: Wrong, codec: int) -> None:
+        """Attach count, samples and dead letters of invalid records to the batch that moves the position past them."""
+        if wrong and self.rules.values is not None:
+            validators = compile_validators(self.rules.values)
+            output.invalid = len(wrong)
+            output.samples = output.samples or validators.samples(columns, wrong)
+            if (dead := self.rules.values.dead_letters) is not None:
+                output.letters = dead_letters(dead, columns, wrong, codec, self.source, self.where)
+
+    def _in_range(self, columns: RecordColumns, position: int) -> Mask:
+        in_range = (columns.offsets >= position) & (columns.offsets < self.end)
+        if self.from_ms is not None:
+            in_range &= columns.timestamps >= self.from_ms
+        if self.to_ms is not None:
+            in_range &= columns.timestamps < self.to_ms
+        if self.select is not None:
+            in_range &= self.select(columns.offsets)
+        return in_range
+
+    def _pack(
+        self, batches: BatchColumns, columns: RecordColumns, wanted: Mask, tails: Sequence[ByteRanges] | None
+    ) -> Iterator[tuple[memoryview, int]]:
+        """Batches with the wanted records, and how many each has."""
+        chosen, grain_ms = np.nonzero(wanted)[0], self.grain_ms()
+        if not batches.whole or tails is not None or self.rules.mappings:
+            yield from self._encode(columns, chosen, tails, batches.codec)
+            return
+        bounds = np.concatenate((np.zeros(1, np.int64), np.cumsum(wanted)))[columns.firsts].tolist()
+        begun = 0
+        for batch, first, end in zip(batches.whole, bounds[:-1], bounds[1:], strict=True):
+            stays = end - first == batch.records and batch.intact(self.limit)
+            stays = stays and self._choose_codec(batch.codec) == batch.codec
+            stays = stays and (grain_ms is None or batch.span_ms <= grain_ms)
+            if stays and end > first:
+                yield from self._encode(columns, chosen[begun:first], None, batch.codec)
+                yield batch.view, batch.records
+                begun = end
+        yield from self._encode(columns, chosen[begun:], None, batches.codec)
+
+    def _pack_routed(
+        self, ways: RoutedRecords, tails: Sequence[ByteRanges] | None, codec: int, routing: Routing
+    ) -> Iterator[OutputBatch]:
+        """Batches of each target partition, with no position yet; records keep their order within a partition."""
+        by_destination = np.argsort(ways.destinations, kind="stable")
+        codecs = (
+            np.full(len(ways.chosen), codec) if ways.codecs is None else np.where(ways.codecs < 0, codec, ways.codecs)
+        )
+        edges = np.flatnonzero(np.diff(ways.destinations[by_destination]) | np.diff(codecs[by_destination])) + 1
+        for indexes in np.split(by_destination, edges.tolist()) if len(by_destination) else ():
+            destination = int(ways.destinations[indexes[0]])
+            codec = self._choose_codec(int(codecs[indexes[0]]), destination)
+            some = None if tails is None else [part.of(indexes) for part in tails]
+            limit = routing.limit(destination) or self.limit
+            for view, count in pack_batches(ways.columns, ways.chosen[indexes], some, codec, limit, self.where):
+                yield OutputBatch(view, count, 0, destination=destination)
+
+    def _choose_codec(self, codec: int, destination: int = 0) -> int:
+        return choose_codec(codec, self.codecs[destination] if self.codecs else None)
+
+    def _tails(self, columns: RecordColumns, chosen: Ints) -> Sequence[ByteRanges] | None:
+        return HeaderEdit(self.rules, self.source).tails(columns, chosen) if len(chosen) else None
+
+    def _encode(
+        self, columns: RecordColumns, chosen: Ints, tails: Sequence[ByteRanges] | None, codec: int
+    ) -> Iterator[tuple[memoryview, int]]:
+        for begin, end in _together(columns.timestamps[chosen], self.grain_ms()):
+            some = slice(begin, end)
+            parts = None if tails is None else [part.of(some) for part in tails]
+            yield from pack_batches(columns, chosen[some], parts, self._choose_codec(codec), self.limit, self.where)
+
+
+def _together(timestamps: Ints, grain_ms: int | None) -> Iterator[tuple[int, int]]:
+    """Bounds of records that may be written together: the latest of them is so much later than the first, at most."""
+    if grain_ms is None:
+        yield 0, len(timestamps)
+        return
+    latest = np.maximum.accumulate(timestamps)
+    begin = 0
+    while begin < len(latest):
+        end = int(np.searchsorted(latest, latest[begin] + grain_ms, side="right"))
+        yield begin, end
+        begin = end
+
+
+def _passed(mask: Mask, chosen: Ints) -> Ints:
+    """Number of records in ``mask`` before each chosen record, followed by the total."""
+    sums = np.cumsum(mask)
+    return np.append(sums[chosen], sums[-1:] if len(sums) else 0)
+
+
+def _sum_between(problems: Sequence[ProblemCount], position: int, following: int) -> tuple[ProblemCount, ...]:
+    """The counts of the ``problems`` between two positions. They are committed with the second, and so only once."""
+    if not problems:
+        return ()
+    begin, end = (bisect_left(problems, offset, key=attrgetter("offset")) for offset in (position, following))
+    return sum_problems(problems[begin:end])
+
+
+def _ending_together(shares: Iterable[OutputBatch], position: int, step: OutputBatch) -> Iterator[OutputBatch]:
+    """``shares``, of which only the last brings the position from ``position`` to where ``step`` does."""
+    last: OutputBatch | None = None
+    for share in shares:
+        if last is not None:
+            yield last
+        last = share
+        last.next_offset, last.ends = position, False
+    if last is None:
+        yield step
+    else:
+        last.ends = True
+        last.absorb(step)
+        yield last

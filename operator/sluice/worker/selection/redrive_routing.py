@@ -1,0 +1,245 @@
+"""Routing in a redrive: each dead letter goes to the partition of its key or of its headers, or is left out."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import replace
+from enum import IntEnum
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from sluice.api.choices import DeadLetterFormat, Partitioner
+from sluice.kafka.records.codec import Ints
+from sluice.kafka.records.columns import RecordColumns
+from sluice.kafka.records.headers import read_headers
+from sluice.kafka.records.key_hashes import find_partitions
+from sluice.plan.key_partitioning import KeyPlacement
+from sluice.plan.record_redaction import quote_record_text
+from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, invalid_sample
+from sluice.schema.format_interface import Violation
+from sluice.worker.errors import InvalidRecordError
+from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_origin, read_original_time
+from sluice.worker.selection.header_changes import count_replays
+from sluice.worker.selection.record_rules import RedriveRules, ValueRule
+from sluice.worker.selection.schema_validation import Wrong, compile_validators
+from sluice.worker.selection.share_group_originals import MissingOriginal, OriginalRestorer
+from sluice.worker.selection.target_partition_choice import RoutedRecords
+
+_LONGEST_NAME: Final = 249
+"""Most characters of a topic's name in a message, since a header may contain anything."""
+
+
+class UnroutedReason(IntEnum):
+    """The reason that a record gets no target partition."""
+
+    EXHAUSTED = -1
+    UNROUTABLE = -2
+    UNRESOLVABLE = -3
+    INVALID = -4
+    REPEATED = -5
+
+
+_UNRESOLVABLE: Final = (MissingOriginal.GONE, MissingOriginal.YOUNGER, MissingOriginal.RESTORED)
+_SAMPLED: Final = frozenset({UnroutedReason.UNROUTABLE, UnroutedReason.UNRESOLVABLE})
+"""The reasons for which sample records are reported."""
+
+
+class _Letter(NamedTuple):
+    """A dead letter: how often it was replayed, the original's timestamp if a header has it, and what it lacks."""
+
+    origin: RecordOrigin | None
+    replays: int
+    time_ms: int | None
+    lack: MissingOriginal | None
+    has_key: bool
+
+
+class _Target(NamedTuple):
+    """The target topic of one origin. ``first`` is the index of its partition 0 among those of all targets."""
+
+    first: int
+    placement: KeyPlacement
+    by_key: bool
+
+    def keeps(self, partition: int) -> bool:
+        """Whether the records of this partition of the origin go to the partition of the same number."""
+        return not self.by_key and partition < self.placement.partitions
+
+    def can_move(self, letter: _Letter) -> bool:
+        """Whether Sluice can choose a partition for a record that doesn't keep its number."""
+        if self.by_key:
+            return self.placement.can_place_keys or not letter.has_key
+        return self.placement.known is not Partitioner.CUSTOM
+
+
+class RedriveRouting:
+    """Routes the dead letters of one partition. Target partitions are numbered through each way's target in turn."""
+
+    def __init__(self, rules: RedriveRules, where: str, asked: ValueRule | None = None) -> None:
+        """``where`` names the partition in errors; ``asked`` is what values must be where they go."""
+        self._rules = rules
+        self._values = compile_validators(asked) if asked is not None else None
+        self._format = DeadLetterFormat(rules.format)
+        self._where = where
+        firsts = [0, *accumulate(way.partitions for way in rules.ways)]
+        self.destinations: int = firsts[-1]
+        self._ways = {
+            way.origin: _Target(
+                first,
+                KeyPlacement(way.partitions, Partitioner(way.partitioner) if way.partitioner else None),
+                way.by_key,
+            )
+            for way, first in zip(rules.ways, firsts, strict=False)
+        }
+        origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
+        restored_ms = {way.origin: way.restored_ms for way in rules.ways if way.restored_ms is not None}
+        self.originals = OriginalRestorer(origin_ids, restored_ms) if origin_ids else None
+        self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
+
+    def limit(self, destination: int) -> int:
+        """The largest batch that a target partition takes, in bytes."""
+        return self._limits[destination]
+
+    def route(self, columns: RecordColumns, chosen: Ints) -> RoutedRecords:
+        """Target partitions of the ``chosen`` records.
+
+        Raises:
+            CorruptBatchError: headers are damaged.
+            InvalidRecordError: a record is unroutable or invalid for its target, and the replay is set to fail then.
+        """
+        letters = self._letters(columns, chosen)
+        destinations = np.array([self._destination(letter) for letter in letters], np.int64)
+        places, offsets = chosen, columns.offsets[chosen]
+        stays = [index for index, destination in enumerate(destinations.tolist()) if destination in _SAMPLED]
+        reasons = {index: self._why(letters[index], columns, int(chosen[index])) for index in stays[:MOST_SAMPLES]}
+        samples = [invalid_sample(int(offsets[index]), why) for index, why in reasons.items()]
+        if not self._rules.skip and (lost := np.nonzero(destinations == UnroutedReason.UNROUTABLE)[0]).size:
+            why = self._why(letters[lost[0]], columns, int(chosen[lost[0]]))
+            raise InvalidRecordError(_explain_unroutable(self._where, int(offsets[lost[0]]), why))
+        timestamps = columns.timestamps.copy()
+        for index, letter in zip(chosen.tolist(), letters, strict=True):
+            if letter.time_ms is not None:
+                timestamps[index] = letter.time_ms
+        columns = replace(columns, timestamps=timestamps)
+        self._by_key(columns, chosen, letters, destinations)
+        wrong = self._wrong(columns, chosen, destinations)
+        numbers = np.searchsorted(chosen, [index for index, _ in wrong])
+        destinations[numbers] = UnroutedReason.INVALID
+        if self._values is not None:
+            samples = sorted([*samples, *self._values.samples(columns, wrong)], key=lambda sample: sample.offset)
+        codecs = None
+        if self.originals is not None:
+            among = np.zeros(len(columns), np.bool_)
+            among[chosen[destinations >= 0]] = True
+            destinations[self.originals.find_repeated(columns, among)[chosen]] = UnroutedReason.REPEATED
+            sent = offsets[destinations >= 0].tolist()
+            codecs = np.array([self.originals.codecs.get(offset, -1) for offset in sent], np.int64)
+        goes = destinations >= 0
+        counts = {reason: int(np.count_nonzero(destinations == reason)) for reason in UnroutedReason}
+        return RoutedRecords(
+            columns,
+            chosen[goes],
+            destinations[goes],
+            exhausted=counts[UnroutedReason.EXHAUSTED],
+            unroutable=counts[UnroutedReason.UNROUTABLE],
+            unresolvable=counts[UnroutedReason.UNRESOLVABLE],
+            repeated=counts[UnroutedReason.REPEATED],
+            copies=sum(letters[index].lack is MissingOriginal.ONLY_COPY for index in np.flatnonzero(goes).tolist()),
+            codecs=codecs,
+            samples=tuple(samples),
+            wrong=[(place, why) for place, (_, why) in zip(places[numbers].tolist(), wrong, strict=True)],
+        )
+
+    def _letters(self, columns: RecordColumns, chosen: Ints) -> list[_Letter]:
+        data, lacks = columns.data, self.originals.lacks if self.originals else {}
+        points = (columns.key_sizes < 0) & (columns.value_sizes < 0) & (self.originals is not None)
+        keyed = columns.key_sizes >= 0
+        places = (
+            c[chosen].tolist()
+            for c in (columns.headers_at, columns.ends, columns.counts, columns.offsets, points, keyed)
+        )
+        letters = []
+        for at, end, count, offset, pointing, has_key in zip(*places, strict=True):
+            headers = read_headers(data, at, end, count)
+            origin, time_ms = read_origin(self._format, data, headers), read_original_time(self._format, data, headers)
+            if pointing and origin is not None and origin.offset is None:
+                origin = None
+            letters.append(_Letter(origin, count_replays(data, headers), time_ms, lacks.get(offset), has_key))
+        return letters
+
+    def _destination(self, letter: _Letter) -> int:
+        """Index of a record's target partition. `_by_key` then corrects it where the key decides."""
+        origin = letter.origin
+        if letter.replays >= self._rules.max_replays:
+            return UnroutedReason.EXHAUSTED
+        if origin is None or origin.topic not in self._ways:
+            return UnroutedReason.UNROUTABLE
+        if letter.lack in _UNRESOLVABLE:
+            return UnroutedReason.UNRESOLVABLE
+        target = self._ways[origin.topic]
+        if target.keeps(origin.partition):
+            return target.first + origin.partition
+        if not target.can_move(letter):
+            return UnroutedReason.UNROUTABLE
+        return target.first + target.placement.place_keyless(origin.partition)
+
+    def _by_key(self, columns: RecordColumns, chosen: Ints, letters: Sequence[_Letter], destinations: Ints) -> None:
+        """Choose target partitions by key for the records that don't keep their partition number."""
+        moved: dict[_Target, list[int]] = defaultdict(list)
+        for index, (letter, destination) in enumerate(zip(letters, destinations.tolist(), strict=True)):
+            if destination >= 0 and letter.has_key and letter.origin is not None:
+                target = self._ways[letter.origin.topic]
+                if not target.keeps(letter.origin.partition):
+                    moved[target].append(index)
+        for target, indexes in moved.items():
+            destinations[indexes] = target.first + find_partitions(columns, chosen[indexes], target.placement)
+
+    def _wrong(self, columns: RecordColumns, chosen: Ints, destinations: Ints) -> Wrong:
+        """The ``chosen`` records that violate the schema of their target topic."""
+        if self._values is None:
+            return ()
+        findings: list[tuple[int, Violation]] = []
+        for way in self._rules.ways:
+            first, count = self._ways[way.origin].first, way.partitions
+            among = np.zeros(len(columns), np.bool_)
+            among[chosen[(destinations >= first) & (destinations < first + count)]] = True
+            findings += self._values.validate(columns, among, way.target)
+        findings.sort()
+        self._values.fail_if_asked(columns, findings, self._where)
+        return findings
+
+    def _why(self, letter: _Letter, columns: RecordColumns, at: int) -> str:
+        origin = letter.origin
+        if origin is None:
+            headers = read_headers(
+                columns.data, *(int(c[at]) for c in (columns.headers_at, columns.ends, columns.counts))
+            )
+            whose = format_of(columns.data, headers)
+            other = whose is not None and whose is not self._format
+            remedy = f"; they match the format {whose.value}: set redrive.format to it" if whose and other else ""
+            return f"its headers don't identify its origin (format {self._format.value}){remedy}"
+        topic = origin.topic[:_LONGEST_NAME]
+        if origin.topic not in self._ways:
+            return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics"
+        if letter.lack not in _UNRESOLVABLE:
+            differs = self._ways[origin.topic].by_key
+            why = "isn't partitioned like its origin" if differs else f"has no partition {origin.partition}"
+            return f"its target {why}, and has partitioner: Custom, so Sluice can't choose a partition"
+        pointer = f"it points to offset {origin.offset} of {topic}-{origin.partition}"
+        if letter.lack is MissingOriginal.RESTORED:
+            return f"{pointer}, but the topic was restored from an archive since then, which changed its offsets"
+        if letter.lack is MissingOriginal.YOUNGER:
+            return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"
+        return f"{pointer}, where there is no record (it may have been deleted)"
+
+
+def _explain_unroutable(where: str, offset: int, why: str) -> str:
+    return (
+        f"{where}, offset {offset}: the record can't be sent back: {why}. Records committed before it "
+        "stay in the target. To continue there, delete this ReplayJob and apply it again with "
+        "redrive.onUnroutable: Skip, which leaves such records where they are; or create another one "
+        "with the right redrive.topics, whose range begins at status.progress.positions"
+    )
