@@ -44,7 +44,7 @@ def test_the_operator_freezes_its_heap_only_once_since_frozen_cycles_are_never_f
 
 FRAGMENTING = """
 import time
-from sluice import c_heap
+from sluice import malloc_tuning
 
 def count_resident_pages():
     return int(open("/proc/self/statm").read().split()[1])
@@ -53,8 +53,8 @@ buffers = [b"x" * 50_000 for _ in range(2000)]
 in_use, before = buffers[::20] + buffers[-1:], count_resident_pages()
 del buffers
 assert count_resident_pages() > 0.9 * before, "glibc has returned the memory by itself"
-c_heap._TRIM_SECONDS = 0.01
-c_heap.keep_heap_small()
+malloc_tuning._TRIM_SECONDS = 0.01
+malloc_tuning.keep_heap_small()
 while count_resident_pages() > before / 2:
     time.sleep(0.01)
 """
