@@ -251,7 +251,7 @@ SUITES: Final = (
         minutes=3,
         tests=(*_integration("contracts/"), *_scenarios("test_contracts.py")),
         sources=(
-            *_package("*schema*", "*delivery*", "*partitioner*", "*/topic/verif*"),
+            *_package("*schema*", "*delivery*", "*partitioner*", "*/topic/full_scan.py"),
             *_package("kafka/schema_registry_rate_limit.py", "cli/check.py", "cli/kubectl_[dsy]*", "*/manifest_*"),
             "*/support/schema_registry.py",
         ),
