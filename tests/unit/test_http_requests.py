@@ -104,13 +104,13 @@ class Caller:
 
 CALLERS = [
     Caller(fetch_token, 256 * KIB, "more than 256 KiB", uses_proxy=True),
-    Caller(fetch_issuer_keys, 16 * MIB, "more than 16 MiB", uses_proxy=True),
+    Caller(fetch_issuer_keys, 16 * MIB, "larger than 16 MiB", uses_proxy=True),
     Caller(query_registry, MIB, "more than 1 MiB", uses_proxy=True),
     Caller(query_vault, 4 * MIB, "more than 4 MiB", uses_proxy=True, adds_ca=True),
     Caller(read_signed_url, RANGE, "than the range", uses_proxy=True, adds_ca=True, status=206),
-    Caller(query_prometheus, 16 * MIB, "more than 16 MiB", uses_proxy=False),
-    Caller(read_node_metrics, 16 * MIB, "more than 16 MiB", uses_proxy=False, has_tls=False),
-    Caller(query_supervisor, 16 * MIB, "more than 16 MiB", uses_proxy=False),
+    Caller(query_prometheus, 16 * MIB, "larger than 16 MiB", uses_proxy=False),
+    Caller(read_node_metrics, 16 * MIB, "larger than 16 MiB", uses_proxy=False, has_tls=False),
+    Caller(query_supervisor, 16 * MIB, "larger than 16 MiB", uses_proxy=False),
 ]
 
 

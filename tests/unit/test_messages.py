@@ -6,7 +6,7 @@ from typing import Final
 from sluice.api.reasons import Reason
 from sluice.cli.dashboard.requests_and_responses import _CONTROLS
 from sluice.plan.replay.progress import ReplayDecision, ReplayStep, describe_replay_failure
-from tests.support.messages import messages
+from tests.support.messages import ROOT, messages
 
 COUNTED: Final = (
     "ACLs|approvals|brokers|bytes|controllers|groups|levels|members|minutes|nodes|objects|offsets|partitions|positions|"
@@ -47,9 +47,6 @@ def test_a_worker_that_names_a_way_on_is_not_contradicted_by_the_usual_one() -> 
 
 
 def test_each_phrase_that_the_dashboard_rewords_is_part_of_a_message() -> None:
-    texts = [
-        message.text
-        for message in messages()
-        if not message.where.startswith("cli/dashboard/requests_and_responses.py")
-    ]
+    paths = [path for path in ROOT.rglob("*.py") if path.name != "requests_and_responses.py"]
+    texts = [re.sub(r'"\s+f?"', "", path.read_text()) for path in paths]  # joins the pieces of each literal
     assert [phrase for phrase in _CONTROLS if not any(phrase in text for text in texts)] == []

@@ -26,7 +26,7 @@ class Edge(StrEnum):
 
 
 class RewindTo(Model):
-    """Where the group is moved to. If that offset doesn't exist in a partition, the nearest existing one is used."""
+    """The offset to move the group to. If it doesn't exist in a partition, the nearest existing offset is used."""
 
     model_config = rules(
         cel(

@@ -99,7 +99,9 @@ async def test_a_topic_that_somebody_has_created_with_several_partitions_is_of_u
 @pytest.mark.parametrize("policy", ["delete", "compact,delete"])
 async def test_no_snapshot_is_stored_in_a_topic_that_deletes_by_age(kafka, topic, policy):
     kafka.create_topic(SNAPSHOTS, 1, {"cleanup.policy": policy})
-    with pytest.raises(KafkaRefusedError, match=f"has cleanup.policy={policy}, .* cleanup.policy=compact$"):
+    with pytest.raises(
+        KafkaRefusedError, match=f"has cleanup.policy={policy}, .* cleanup.policy=compact on the topic$"
+    ):
         await SnapshotTopic(topic._admin, lambda: None).write([], [("shop", "any")])
 
 

@@ -33,7 +33,7 @@ def test_a_node_counts_pauses_of_all_collectors_and_not_what_runs_beside_the_pro
 @pytest.mark.parametrize("lacking", ["process_start", "kafka_server", "jvm_gc"])
 def test_a_node_that_lacks_a_metric_has_no_reading(lacking: str) -> None:
     page = "".join(line for line in PAGE.splitlines(keepends=True) if lacking not in line)
-    with pytest.raises(FetchError, match=f"there is no {lacking}"):
+    with pytest.raises(FetchError, match=f"don't include {lacking}"):
         parse_node_metrics(page, broker=False, at=7)
 
 

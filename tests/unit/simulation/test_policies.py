@@ -45,7 +45,7 @@ def test_a_warning_and_an_alert_come_a_week_before_max_overlap_cuts_off_a_client
         simulation.rotations.overlap(unused="2h", overlap="20d", level="cluster", client="stays")
         (warning,) = [one for one in simulation.notices if one.reason == "LoginEnding"]
         (end,) = [one for one in simulation.notices if one.reason == "LoginEnded"]
-        assert (round((end.time - warning.time) / 86_400), "last by 10.0.0.7" in warning.text) == (7, True)
+        assert (round((end.time - warning.time) / 86_400), "most recently by 10.0.0.7" in warning.text) == (7, True)
 
 
 def test_a_window_keeps_an_until_consumed_by_that_the_operator_had_no_time_to_apply():

@@ -35,7 +35,10 @@ def test_after_an_expiry_latest_skips_no_records_that_are_kept_for_the_group():
         assert offsets(SHIPPING) == {(ORDERS, 0): 0, (ORDERS, 1): 0, (CUSTOMERS, 0): 2, (CUSTOMERS, 1): 2}
         assert offsets(INVOICES) == {(ORDERS, 0): 2, (ORDERS, 1): 2}
         assert [log.start for log in simulation.kafka.topics[ORDERS].partitions] == [0, 0]
-        assert "no offset in orders-0, orders-1, where records" in list_warnings(simulation, SHIPPING)["NoOffset"]
+        assert (
+            "no committed offset in orders-0, orders-1, where records"
+            in list_warnings(simulation, SHIPPING)["NoOffset"]
+        )
 
 
 def test_a_first_start_at_latest_skips_records_also_where_they_are_kept_for_the_group():

@@ -145,7 +145,7 @@ def test_provenance_headers_with_the_former_name_of_a_cluster_are_not_relied_on(
         simulation.moves.rename()
         skipping = spec | {"skipPresent": {"by": "Provenance"}, "ordering": "AcceptReordering"}
         phase, said = run_replay(simulation, "skipping", skipping)
-        assert (phase, f"as kafka/demo/{ORDERS}" in said) == ("Refused", True)
+        assert (phase, f"under the name kafka/demo/{ORDERS}" in said) == ("Refused", True)
 
 
 @pytest.mark.parametrize(("point", "has_begun"), [("newest", False), ("older", True)])

@@ -87,7 +87,7 @@ def test_each_warning_about_deleted_records_names_the_archive_that_has_them():
         for command in (("search", "orders", "--key", "key a"), ("tail", "orders")):
             notes = simulation.command("topic", *command, "--from", since, "-n", "shop").stderr
             assert f"the range starts at {since}, but the beginning of partition 0 is deleted" in notes
-            assert "Archive kafka/main may still have records that Kafka has deleted" in notes
+            assert "Archive kafka/main may still contain records that Kafka has deleted" in notes
 
 
 def test_a_search_by_time_says_that_it_leaves_undated_records_out():

@@ -194,7 +194,9 @@ async def test_a_position_outside_of_the_frozen_range_is_not_gone_on_from(commit
 async def test_a_position_that_somebody_has_reset_is_not_gone_on_from(others: str) -> None:
     async with Brokers() as brokers:
         brokers.commit(12, others)
-        with pytest.raises(PositionLostError, match="of this replay for source-0: it expired, or somebody reset"):
+        with pytest.raises(
+            PositionLostError, match="of this replay for source-0. Either the position expired, or someone reset"
+        ):
             await run(brokers, assignment(brokers, start=5, end=20))
         assert brokers.values == []
 

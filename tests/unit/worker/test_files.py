@@ -160,5 +160,5 @@ def test_the_ledger_keeps_the_whole_plan() -> None:
     assert LedgerEntry.from_json("ns/job/h", entry.to_json()) == entry
     earlier = {name: value for name, value in json.loads(entry.to_json()).items() if name != "filtered"}
     assert LedgerEntry.from_json("ns/job/h", json.dumps(earlier)) == replace(entry, counts=Counts(7, 8))
-    with pytest.raises(ValueError, match="lacks"):
+    with pytest.raises(ValueError, match="is missing the field"):
         LedgerEntry.from_json("ns/job/h", "{}")

@@ -91,7 +91,7 @@ async def test_aborted_and_open_transactions_and_erasures_tombstones_accuse_nobo
     write_keys(world, "CRC32", transaction=world.kafka.begin("open"))
     await sample_again(world)
     assert world.condition(KEY, "WritersFit") == world.condition(KEY, "KeysFit") == ("True", "Kept")
-    assert "checked (60 records)" in world.message(KEY, "WritersFit")
+    assert "checked 60 records" in world.message(KEY, "WritersFit")
 
 
 @pytest.mark.parametrize(("declared", "other"), [("Murmur2", "CRC32"), ("CRC32", "FNV1a"), ("FNV1a", "Murmur2")])

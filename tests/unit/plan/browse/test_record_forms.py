@@ -228,7 +228,7 @@ def test_a_short_first_line_is_not_kept_waiting():
 def test_a_line_that_would_be_misread_is_refused_after_those_before_it(second, problem):
     lines = LineSplitter().split(b"fine\n" + second + b"\n")
     assert next(lines) == (1, "fine")
-    with pytest.raises(InputLineError, match=f"line 2: it {problem}"):
+    with pytest.raises(InputLineError, match=f"line 2: (it|the input) {problem}"):
         next(lines)
 
 

@@ -46,7 +46,7 @@ def test_a_text_holds_beside_any_expression(where: str) -> None:
         (SearchSelection(keys=["\udcff"]), "--key isn't valid UTF-8"),
         (SearchSelection(key_prefixes=[""]), "--key-prefix is empty"),
         (SearchSelection(headers=["=a"]), "--header has no name"),
-        (SearchSelection(key_share="20-10"), "--key-share 20-10 is empty"),
+        (SearchSelection(key_share="20-10"), "--key-share 20-10 is an empty range"),
         (SearchSelection(key_regex="("), "--key-regex isn't a valid regular expression"),
         (SearchSelection(keys=["a"], key_regex="a"), "set only one of"),
         (SearchSelection(where="carrier == 'HA'"), "--where isn't a valid CEL expression"),

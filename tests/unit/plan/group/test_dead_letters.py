@@ -176,8 +176,8 @@ def test_a_redrive_by_a_groups_name_is_the_redrive_of_its_topic() -> None:
     [
         ({}, Reason.PROGRESSING, "set its spec.deadLetters.topic"),
         ({"clusterRef": {"name": "other"}}, Reason.REFUSED, "belongs to MessagingCluster shop/other"),
-        ({"deadLetters": {"topic": "shop.a"}}, Reason.REFUSED, "can't go to the topic that they are in"),
-        ({"deadLetters": {"topic": "bad"}}, Reason.REFUSED, "can be neither a source"),
+        ({"deadLetters": {"topic": "shop.a"}}, Reason.REFUSED, "can't be sent to the topic that they are read from"),
+        ({"deadLetters": {"topic": "bad"}}, Reason.REFUSED, "can't be a source or a target"),
     ],
 )
 def test_a_group_that_gives_no_source_says_why(group: dict[str, Any], reason: Reason, words: str) -> None:

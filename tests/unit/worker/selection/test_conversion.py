@@ -165,5 +165,5 @@ def test_a_record_that_grows_past_the_targets_limit_ends_the_replay_and_is_never
     row = (None, in_front(1) + encode(OLD, {"id": 7, "text": ""}), [], 0)
     data, rules = log_bytes([Laid([row], NONE)]), RecordRules(values=ValueRule(TARGET, "Skip"))
     rules = replace(rules, read_by=SOURCE, read_there=TARGET, mappings=(map_id(1, 12, "Rules"),))
-    with pytest.raises(RefusedError, match=r"offset 0: .* raise max.message.bytes"):
+    with pytest.raises(RefusedError, match=r"offset 0: .* increase max.message.bytes"):
         pieces_of(data, rules, limit=len(data))

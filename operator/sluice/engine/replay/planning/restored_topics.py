@@ -40,7 +40,8 @@ async def add_former_pointers(context: Context, job: ReplayJob, observed: PlanIn
     restored = await context.restores.read(cluster_key(destination_cluster(job.spec), job.namespace))
     oldest = (observed.partitions[p.partition].oldest_ms for p in planned.plan.partitions if p.start < p.end)
     plan, warnings = replays_with_old_offsets.mark_former_pointers(planned.plan, oldest, restored)
-    return replace(planned, plan=plan.model_copy(update={"warnings": [*plan.warnings, *warnings]}))
+    # First, because the plan's Event is cut off at 1 KiB, and this warning is about records that won't be sent.
+    return replace(planned, plan=plan.model_copy(update={"warnings": [*warnings, *plan.warnings]}))
 
 
 async def check_earlier_copies(
