@@ -49,4 +49,5 @@ def test_a_worker_that_names_a_way_on_is_not_contradicted_by_the_usual_one() -> 
 def test_each_phrase_that_the_dashboard_rewords_is_part_of_a_message() -> None:
     paths = [path for path in ROOT.rglob("*.py") if path.name != "requests_and_responses.py"]
     texts = [re.sub(r'"\s+f?"', "", path.read_text()) for path in paths]  # joins the pieces of each literal
+    texts += [message.text for message in messages() if "requests_and_responses" not in message.where]
     assert [phrase for phrase in _CONTROLS if not any(phrase in text for text in texts)] == []

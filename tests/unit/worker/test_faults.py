@@ -195,7 +195,7 @@ async def test_a_position_that_somebody_has_reset_is_not_gone_on_from(others: st
     async with Brokers() as brokers:
         brokers.commit(12, others)
         with pytest.raises(
-            PositionLostError, match="of this replay for source-0. Either the position expired, or someone reset"
+            PositionLostError, match=r"of this replay for source-0\. Either the position expired, or someone reset"
         ):
             await run(brokers, assignment(brokers, start=5, end=20))
         assert brokers.values == []
