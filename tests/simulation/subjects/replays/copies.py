@@ -3,7 +3,6 @@
 import itertools
 import json
 import random
-import re
 from datetime import UTC, datetime
 
 from sluice.api.objects import Key
@@ -194,9 +193,7 @@ class Copies(Subject):
         log, last = self._log, self.last
         self.advice = last.message
         others = [one for one in log.attempts if one.run == last.run and one.has_begun and one.spec != last.spec]
-        if match := re.search(r"what came later, set spec.source.range.from.time to (\S+Z)", last.message):
-            self._change({"source": {"range": {"from": {"time": match[1]}}}}, goal=last)
-        elif "apply that spec to complete it" in last.message and len(others) == 1:
+        if "apply that spec to complete it" in last.message and len(others) == 1:
             self._apply(self._log, last.key.name, others[0].spec, goal=last)
         elif "onExpired" in last.message:
             self._change({"source": {"onExpired": "Skip"}})
@@ -220,8 +217,8 @@ class Copies(Subject):
             if last and self.simulation.get(last.key) and last.phase not in ENDED:
                 self.simulation.violate("a replay ends", f"{last.key}: {last.message}")
 
-    def _change(self, changes, goal=None):
-        self._apply(self._log, self.last.key.name, merge_patch(self.last.spec, changes), goal)
+    def _change(self, changes):
+        self._apply(self._log, self.last.key.name, merge_patch(self.last.spec, changes))
 
     def _apply(self, log, name, spec, goal=None):
         workers = self.simulation.workers

@@ -3,7 +3,7 @@
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.replays.workers import ENDED
 from tests.simulation.subjects.starts.records import AGES, EVENTS, PLACES, VISITS
-from tests.simulation.subjects.starts.rules import is_warned, list_broken_rules
+from tests.simulation.subjects.starts.rules import NO_OFFSET, is_warned, list_broken_rules
 
 _GOALS = {"Earliest": {"at": "Earliest"}, "Latest": {"at": "Latest"}, "2": {"offset": 2}, "-2": {"shift": -2}}
 _SCOPES = {
@@ -109,7 +109,7 @@ class ExactRewinds(Subject):
 
     def _check_untouched(self, rewind, log, time_ms):
         wanted = log.list_records(rewind["to"].get("offset", 0)) if time_ms is None else log.list_wanted(time_ms)
-        if wanted and not is_warned(self.words, log.name, "no committed offset"):
+        if wanted and not is_warned(self.words, log.name, NO_OFFSET):
             self.simulation.violate("a Rewind names the partitions that get no position", f"{log.name}: {self.words}")
 
     @action(1, place=PLACES)

@@ -1,9 +1,13 @@
 """The manual's rule from a time to an offset. The tests on a real Kafka use it too."""
 
+import re
 from itertools import takewhile
 from typing import NamedTuple
 
 _HOUR_MS = 3_600_000
+# The second wording of each is that of release 0.3.0, on which the benchmark runs this theme too.
+NO_OFFSET = "no committed offset|no position"
+_UNORDERED = "in timestamp order|in order of time"
 
 
 class LogEntry(NamedTuple):
@@ -61,9 +65,9 @@ def _list_due_warnings(log, time_ms, read):
     if before and min(before[0].timestamp, before[-1].timestamp) < 0:
         yield "a start at a time names the partitions with undated records", "no timestamp"
     if any(0 <= entry.timestamp < time_ms - _HOUR_MS for entry in read[:2]):
-        yield "a start at a record that is far ahead of the next one says so", "in timestamp order"
+        yield "a start at a record that is far ahead of the next one says so", _UNORDERED
 
 
 def is_warned(words, partition, phrase):
-    """Whether one of the warnings has the phrase, and names the partition."""
-    return any(phrase in warning and partition in warning for warning in words.split("; "))
+    """Whether one of the warnings has the phrase (a regular expression), and names the partition."""
+    return any(re.search(phrase, warning) and partition in warning for warning in words.split("; "))

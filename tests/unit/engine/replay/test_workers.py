@@ -153,7 +153,7 @@ async def test_workers_that_check_no_keys_for_a_compacted_target_are_replaced_on
         assert world.job.plan_of_workers().compacted == ("target",)
     assert uids == [uids[0]] * 2
     assert "new workers continue from the committed positions" in (events := await read_notes(world))
-    assert "had another plan" not in events
+    assert "plan, and was replaced" not in events
 
 
 async def test_workers_check_no_keys_where_the_selection_takes_only_records_with_one(world):

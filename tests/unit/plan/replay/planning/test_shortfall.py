@@ -68,7 +68,7 @@ def test_a_time_written_as_an_offset_is_told_with_the_way_to_write_it(offset: in
     assert f"If you meant a time, set from.time to {time}" in " ".join(warnings({"from": {"offset": offset}}, FULL))
     assert f"If you meant a time, set to.time to {time}" in " ".join(warnings({"to": {"offset": offset}}, FULL))
     there = replace(FULL, stable=offset + 1, latest=offset + 1)
-    assert "time is meant" not in " ".join(warnings({"from": {"offset": offset}}, there))
+    assert "If you meant a time" not in " ".join(warnings({"from": {"offset": offset}}, there))
 
 
 def test_partitions_that_have_records_and_give_none_are_named() -> None:
