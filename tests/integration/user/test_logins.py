@@ -459,7 +459,11 @@ async def test_admission_records_who_asks(here: World, kubeconfig: Path, tmp_pat
         ("User", {"restartOnRotation": ["deploy/billing"]}, "use the form Deployment/NAME"),
         ("User", {"passwordSecretRef": {"name": "vault", "key": "pw"}}, "requires authentication: SCRAM-SHA-512"),
         ("User", {"secretMountPath": "etc/kafka"}, "absolute path"),
-        ("MessagingCluster", {"nodePools": [POOL], "keys": {"users": {"inMaintenanceWindows": True}}}, "for ever"),
+        (
+            "MessagingCluster",
+            {"nodePools": [POOL], "keys": {"users": {"inMaintenanceWindows": True}}},
+            "requires a maintenance window",
+        ),
         ("User", {"authentication": "External", "keys": {}}, "no credentials to rotate"),
         ("User", {"keys": {"certificateLifetime": "365d"}}, "between 10m and 240d"),
         ("User", {"keys": {"unusedFor": "30s"}}, "between 10m and 3650d"),
