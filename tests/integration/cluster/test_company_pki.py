@@ -143,7 +143,7 @@ async def test_clients_get_a_new_root_first_wherever_the_operator_dies(world: Wo
 
     await dying_looks(2)
     assert "Ready: " in (message := await ready_message(world))
-    assert "its root CN=Company root is new" in message
+    assert "its root CA CN=Company root is new" in message
     assert await in_keystore(world) != issued.pem
     bundle = await world.as_user.get("v1", "ConfigMap", world.namespace, "demo-ca-cert")
     assert bundle is not None
