@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import platform
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -53,7 +54,9 @@ def fetch(package: Package, into: Path, channel: str = "conda-forge") -> Path:
     folder = into / "unpacked"
     url = f"{Channel(channel).base_url}{package.subdir}/{package.file}"
     try:
-        digest, _ = asyncio.run(download_and_extract(Client.default_client(), url, folder))
+        # In a thread, because an asynchronous test may be the first to need a program, and then a loop runs already.
+        with ThreadPoolExecutor(1) as thread:
+            digest, _ = thread.submit(asyncio.run, download_and_extract(Client.default_client(), url, folder)).result()
     except Exception as error:  # rattler has a class for each kind, and no common one
         raise RuntimeError(f"{package.file} can't be fetched from {channel}: {error}") from error
     # rattler takes an expected hash, but doesn't compare it with the file's.

@@ -42,6 +42,11 @@ def test_the_pinned_package_is_unpacked(archive, channel, tmp_path):
     assert (fetch(package, tmp_path, channel) / "bin" / "tool").read_text() == "the program"
 
 
+async def test_an_asynchronous_test_can_be_the_first_to_fetch_a_package(archive, channel, tmp_path):
+    package = Package("linux-64", FILE, hashlib.sha256(archive.read_bytes()).hexdigest())
+    assert (fetch(package, tmp_path, channel) / "bin" / "tool").exists()
+
+
 def test_another_file_under_the_pinned_name_is_refused(channel, tmp_path):
     with pytest.raises(RuntimeError, match=f"{FILE} from .* has the hash [0-9a-f]{{64}}, but 0{{64}} is pinned"):
         fetch(Package("linux-64", FILE, "0" * 64), tmp_path, channel)
