@@ -130,7 +130,7 @@ async def test_leaders_are_killed_and_their_wills_move_leaderships_without_a_rec
                 one, another = FencingOperator(cluster, admin), FencingOperator(cluster, admin)
                 assert await one.notice_pod(died) == {"fenced": 1}
                 assert await another.notice_pod(died) == {"fenced": 1}  # it says the same, and changes nothing
-                assert f"broker {victim.node.id} (epoch {epoch}) was fenced by" in one.notes[0]
+                assert f"broker {victim.node.id} (broker epoch {epoch}) was fenced by" in one.notes[0]
             else:
                 died = None
                 os.kill(victim.broker, signal.SIGKILL)
