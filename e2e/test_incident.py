@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from demo import data, flights
 from demo.quickstart import NAMESPACE, SOURCE
 from e2e.support import kafka, objects
+from e2e.support.browser import read_dashboard, run_dashboard
 from e2e.support.cluster import KafkaCluster
 from e2e.support.flights import FLIGHTS, MISHANDLED
 from e2e.support.kubectl import Kubectl
@@ -66,15 +67,18 @@ def test_the_readme_finds_records_among_the_demos_flights(solo: KafkaCluster, sp
     section = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Find the records")[2]
     commands = [shlex.split(line, comments=True) for line in blocks(section, "sh")[0].replace("\\\n", "").splitlines()]
     assert all(words[words.index("-n") + 1] == NAMESPACE for words in commands)
-    # The dashboard runs until Ctrl-C, and has its own scenarios.
-    status, timeline, found = (
-        space.run(*(space.namespace if word == NAMESPACE else word for word in words[1:]))
-        for words in commands
-        if "dashboard" not in words
-    )
+    *printing, dashboard = ([space.namespace if word == NAMESPACE else word for word in line[1:]] for line in commands)
+    status, timeline, found = (space.run(*words) for words in printing)
     assert "no Sluice objects found" not in status
     assert f"{len(events):,} offsets from 2013-01-31" in timeline
     hour = flights.within(events, datetime(2013, 2, 1, 11, tzinfo=UTC), datetime(2013, 2, 1, 12, tzinfo=UTC))
     united = sorted(one.value.decode() for one in hour if one.carrier == "UA")
     assert united
     assert sorted(line.rpartition("  ")[2] for line in found.splitlines()) == united
+
+    # The command only prints its address, and opens no browser. Leaving the block sends the signal of Ctrl-C.
+    with run_dashboard(space, dashboard) as address:
+        assert "<title>Sluice</title>" in read_dashboard(address, "/")
+        scope = json.loads(read_dashboard(address, "/api/scope"))
+    assert (scope["namespace"], scope["missing"]) == (space.namespace, [])
+    assert scope["clusters"][0] == f"{solo.space.namespace}/{solo.name}"  # the cluster that the page opens

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import http.client
 import os
 import shutil
 import signal
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
+from urllib.parse import urlsplit
 
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from e2e.support.kubectl import SCRIPTS, Kubectl
 from e2e.support.waiting import PATIENCE
 from hack.cache import locked
+from sluice.cli.dashboard.request_authentication import TOKEN_HEADER
 
 ROOT: Final = Path(__file__).parents[2]
 _NAMES: Final = ("chromium", "chromium-browser", "google-chrome")
@@ -58,10 +61,10 @@ def open_page(browser: Browser, address: str, *, height: int = 900, scale: float
 
 
 @contextmanager
-def run_dashboard(kubectl: Kubectl) -> Iterator[str]:
+def run_dashboard(kubectl: Kubectl, arguments: Sequence[str] = ("sluice", "dashboard")) -> Iterator[str]:
     """Run ``kubectl sluice dashboard``, and yield its address. Ctrl-C has to end it without another word."""
     settings = {**os.environ, "KUBECONFIG": str(kubectl.kubeconfig), "PATH": f"{SCRIPTS}:{os.environ['PATH']}"}
-    command = kubectl.command("sluice", "dashboard")
+    command = kubectl.command(*arguments)
     with subprocess.Popen(command, env=settings, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         assert process.stdout is not None
         try:
@@ -71,6 +74,18 @@ def run_dashboard(kubectl: Kubectl) -> Iterator[str]:
             process.send_signal(signal.SIGINT)
             said = process.communicate()[1]
             assert (process.returncode, said.splitlines()[1:]) == (0, []), said
+
+
+def read_dashboard(address: str, path: str) -> str:
+    """The response to a GET of a path, without a browser. ``address`` is the one that the command printed."""
+    parts = urlsplit(address)
+    assert parts.hostname == "127.0.0.1", address
+    with closing(http.client.HTTPConnection(parts.netloc, timeout=PATIENCE)) as connection:
+        connection.request("GET", path, headers={TOKEN_HEADER: parts.fragment.removeprefix("token=")})
+        response = connection.getresponse()
+        text = response.read().decode()
+    assert response.status == 200, text
+    return text
 
 
 def drag_over_timeline(page: Page, first: float, last: float) -> None:

@@ -17,6 +17,7 @@ import aiohttp
 import pytest
 import yaml
 
+from e2e.support.browser import read_dashboard
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
@@ -577,6 +578,15 @@ async def test_the_page_does_not_open_a_cluster_that_a_colleague_has_mistyped(as
     objects.forbidden = forbidden
     scope = json.loads((await ask("/api/scope?namespace=shop"))[1])
     assert (scope["clusters"], scope["missing"]) == (["kafka/demo", "shop/demo"], ["shop/demo"])
+
+
+async def test_the_printed_address_is_enough_to_read_the_page_and_the_namespaces_cluster(objects):
+    spec = {"clusterRef": {"namespace": "kafka", "name": "demo"}}
+    await objects.create({"kind": "Topic", "metadata": {"namespace": "shop", "name": "orders"}, "spec": spec})
+    async with serve_dashboard(objects, "shop", socket.create_server(("127.0.0.1", 0))) as address:
+        assert "<title>Sluice</title>" in await asyncio.to_thread(read_dashboard, address, "/")
+        scope = json.loads(await asyncio.to_thread(read_dashboard, address, "/api/scope"))
+    assert (scope["namespace"], scope["clusters"], scope["missing"]) == ("shop", ["kafka/demo"], [])
 
 
 async def test_the_overview_has_only_what_the_namespace_has_or_uses(ask, objects):
