@@ -41,6 +41,10 @@ from sluice.plan.topic.partitioners import (
 
 SAMPLE_SECONDS: Final = 300.0
 _RETRY_SECONDS: Final = 60.0
+_NEW_SECONDS: Final = 60.0
+_NEW_RETRY_SECONDS: Final = 5.0
+"""How long the leaders of new partitions may take to serve them, and the interval between samples until they do."""
+_LEADER_NOT_READY: Final = ("UNKNOWN_TOPIC_OR_PARTITION", "LEADER_NOT_AVAILABLE", "NOT_LEADER_FOR_PARTITION")
 _SETTINGS_SECONDS: Final = 900.0
 _PARTITIONS: Final = 16
 _OFFSETS: Final = 100
@@ -54,6 +58,9 @@ _BURST_SECONDS: Final = 15.0
 _TIMEOUT_SECONDS: Final = 20.0
 _NOT_CREATED: Final = DeliveryVerdict(None, Reason.NO_EVIDENCE, "the topic doesn't exist in Kafka yet")
 _WAITING: Final = DeliveryVerdict(None, Reason.PROGRESSING, "the topic is queued for sampling")
+_WAITING_FOR_LEADERS: Final = DeliveryVerdict(
+    None, Reason.PROGRESSING, "Sluice samples the topic's records as soon as the leaders of all partitions are ready"
+)
 _TRUTH: Final = {"True": True, "False": False}
 _UNCHECKED: Final = (
     Reason.KAFKA_UNREACHABLE,
@@ -118,10 +125,12 @@ class ReplicationCheck(_DeliveryStep):
 class _TopicSample:
     """A topic's last sample, for the id, partitions and spec in ``subject``. Times are Unix seconds.
 
-    ``due``: the time of the next one; with ``has_turn``, its share of the rate is reserved.
+    ``since``: when the subject was first seen.
+    ``due``: the time of the next sample; with ``has_turn``, its share of the rate is reserved.
     """
 
     subject: object
+    since: float
     due: float = 0.0
     has_turn: bool = False
     rounds: int = 0
@@ -166,9 +175,10 @@ class LogSampler(_DeliveryStep):
             return _report(self._context, topic, verdicts, _SETTINGS_SECONDS) if verdicts else StepReport()
         subject = found.id, len(found.partitions), spec.delivery, spec.partitioner
         if (sample := self._samples.get(topic.key)) is None:
-            sample = self._samples[topic.key] = _TopicSample(subject, verdicts=_read_verdicts(topic, types, found))
+            sample = self._samples[topic.key] = _TopicSample(subject, now, verdicts=_read_verdicts(topic, types, found))
         elif sample.subject != subject:
             sample.subject, sample.verdicts, sample.due = subject, {}, sample.due if sample.has_turn else 0.0
+            sample.since = now
         if sample.due <= now and not sample.has_turn:
             price = _SECONDS_A_TOPIC + _SECONDS_A_PARTITION * min(len(found.partitions), _PARTITIONS)
             sample.due, sample.has_turn = max(self._free_at, now - _BURST_SECONDS), True
@@ -178,7 +188,12 @@ class LogSampler(_DeliveryStep):
             try:
                 sample.verdicts = await self._sample(scan.admin, topic, found, sample.rounds)
             except (KafkaError, CorruptBatchError, TimeoutError) as error:
-                sample.verdicts, sample.due = dict.fromkeys(types, _explain_unread(error)), now + _RETRY_SECONDS
+                verdict, pause = _explain_unread(error), _RETRY_SECONDS
+                # One broker can describe a new partition before another one has become its leader.
+                is_new = now < sample.since + _NEW_SECONDS
+                if is_new and isinstance(error, KafkaError) and error.code in _LEADER_NOT_READY:
+                    verdict, pause = _WAITING_FOR_LEADERS, _NEW_RETRY_SECONDS
+                sample.verdicts, sample.due = dict.fromkeys(types, verdict), now + pause
                 self._measure(topic.key, None)
         verdicts = {type_: sample.verdicts.get(type_, _WAITING) for type_ in types} | custom
         return _report(self._context, topic, verdicts, sample.due - now)

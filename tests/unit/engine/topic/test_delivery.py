@@ -11,8 +11,9 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.doctor.object_advice import diagnose_object
 from tests.simulation.kafka import NewRecord
+from tests.simulation.kafka.errors import CODES
 from tests.unit.engine.topic.keyed_logs import HASHES, KEY, SAFE, make_topic_world, sample_again, write_keys
-from tests.unit.engine.world import World
+from tests.unit.engine.world import World, edit_replies
 
 
 async def test_a_topic_without_the_fields_is_neither_read_nor_watched():
@@ -55,6 +56,35 @@ async def test_an_empty_log_and_one_that_may_not_be_read_are_unknown():
     await sample_again(world)
     assert world.condition(KEY, "WritersFit") == world.condition(KEY, "KeysFit") == ("Unknown", "KafkaRefused")
     assert world.read_metric("sluice_topic_misplaced_records", namespace="ns", name="orders") is None
+
+
+def fail_offsets(world, code):
+    edit_replies(
+        world.kafka, "ListOffsets", lambda reply, _: vars(reply.topics[0].partitions[0]).update(error_code=CODES[code])
+    )
+
+
+@pytest.mark.parametrize("code", ["UNKNOWN_TOPIC_OR_PARTITION", "LEADER_NOT_AVAILABLE", "NOT_LEADER_OR_FOLLOWER"])
+async def test_a_new_topic_whose_leaders_are_not_ready_is_sampled_again_soon(code):
+    world = World(TopicReconciler)
+    world.put("Topic", KEY.name, {"partitions": 6, "partitioner": "Murmur2", **SAFE})
+    fail_offsets(world, code)
+    assert await world.try_reconcile(KEY) == Outcome(requeue_after=5)
+    assert world.condition(KEY, "KeysFit") == ("Unknown", "Progressing")
+    del world.kafka.answer
+    world.now += timedelta(seconds=5)
+    await world.settle(KEY)
+    assert world.condition(KEY, "KeysFit") == ("Unknown", "NoEvidence")
+
+
+async def test_a_leader_that_is_still_not_ready_after_a_minute_is_reported():
+    world = World(TopicReconciler)
+    world.put("Topic", KEY.name, {"partitions": 6, "partitioner": "Murmur2", **SAFE})
+    fail_offsets(world, "NOT_LEADER_OR_FOLLOWER")
+    await world.settle(KEY)
+    world.now += timedelta(minutes=1)
+    assert await world.try_reconcile(KEY) == Outcome(requeue_after=60)
+    assert world.condition(KEY, "KeysFit") == ("Unknown", "KafkaUnreachable")
 
 
 @pytest.mark.parametrize(
