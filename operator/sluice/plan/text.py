@@ -46,6 +46,14 @@ def join_some(items: Sequence[str], most: int = _NAMED) -> str:
     return ", ".join(items[:most]) + (f" and {more} more" if more > 0 else "")
 
 
+def join_alternatives(items: Sequence[str]) -> str:
+    """Join the first few items as alternatives, and count the rest: ``a, b or c``, ``a, b, c, d, e or 2 others``."""
+    named = list(items[:_NAMED])
+    if more := len(items) - len(named):
+        named.append(format_count(more, "other"))
+    return f"{', '.join(named[:-1])} or {named[-1]}" if len(named) > 1 else "".join(named)
+
+
 def describe_partitions(places: Sequence[TopicPartition]) -> str:
     """Partitions in words: the first five by name, and the other topics, which would else look unaffected."""
     named = join_some([str(place) for place in places])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sluice.plan.text import format_count, format_occurrences, is_or_are, name_items
+from sluice.plan.text import format_count, format_occurrences, is_or_are, join_alternatives, name_items
 
 
 def test_verbs_and_nouns_agree_with_the_number() -> None:
@@ -17,3 +17,8 @@ def test_verbs_and_nouns_agree_with_the_number() -> None:
         "is",
         "are",
     ]
+
+
+def test_alternatives_end_with_or():
+    joined = [join_alternatives(list("abcdefg"[:count])) for count in (1, 2, 3, 7)]
+    assert joined == ["a", "a or b", "a, b or c", "a, b, c, d, e or 2 others"]

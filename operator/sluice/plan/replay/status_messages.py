@@ -27,7 +27,7 @@ from sluice.plan.replay.planning.range_and_target_warnings import (
     describe_short_retention,
     explain_empty_plan,
 )
-from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
+from sluice.plan.replay.planning.redrive import describe_sources, describe_targets, describe_written_targets
 from sluice.plan.replay.planning.redrive_start_offsets import name_takers
 from sluice.plan.replay.suspend_resume_cancel import describe_revocation, wanted_state
 from sluice.plan.text import format_count
@@ -203,7 +203,7 @@ def report_end(
 
 def report_completed(job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> ReplayReport:
     """Report that all of the plan is in the target."""
-    goal, began = describe_targets(job.spec), _describe_break_glass(job)
+    goal, began = describe_written_targets(job.spec), _describe_break_glass(job)
     message = describe_outcome(goal, plan, measured, began, included=selects_unevaluated(job.spec))
     report = report_end(ReplayPhase.COMPLETED, Reason.COMPLETED, message, plan=plan, progress=measured)
     return replace(report, planned=describe_plan(job, plan))

@@ -79,7 +79,7 @@ async def test_its_end_says_what_was_left_where_it_was(dead: World) -> None:
     await dead.job.reconcile(2)
     assert dead.job.phase == "Completed"
     message = dead.job.status["conditions"][0]["message"]
-    assert "records were copied to again, orders" in message
+    assert "records were copied to again or orders" in message
     assert "; 3 dead letters had reached spec.redrive.maxReplays and weren't sent" in message
     assert (
         "; 6 dead letters couldn't be routed to a target and weren't sent (see status.progress.invalidRecords)"

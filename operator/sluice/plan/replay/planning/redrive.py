@@ -19,7 +19,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.replay.planning import target as replay_target
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.range import has_waiting_start
-from sluice.plan.text import join_some
+from sluice.plan.text import join_alternatives, join_some
 
 _OF_KAFKA: Final = frozenset(
     {"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata"}
@@ -74,6 +74,12 @@ def describe_sources(spec: ReplayJobSpec) -> str:
 def describe_targets(spec: ReplayJobSpec) -> str:
     """A replay's target topics for messages, with their cluster if it isn't the source's."""
     return join_some(spec.targets) + replay_target.describe_target_cluster(spec)
+
+
+def describe_written_targets(spec: ReplayJobSpec) -> str:
+    """Where a replay's records went. A Redrive sends each record to one of its targets, and some may receive none."""
+    targets = join_alternatives(spec.targets) if spec.mode is Mode.REDRIVE else join_some(spec.targets)
+    return targets + replay_target.describe_target_cluster(spec)
 
 
 def destinations(spec: ReplayJobSpec, observed: PlanInput) -> list[Destination] | None:
