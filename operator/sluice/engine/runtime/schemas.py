@@ -34,9 +34,10 @@ from sluice.kafka.schema_registry import (
 from sluice.kafka.schema_registry_rate_limit import RegistryPace
 from sluice.observability.tracing import note_change
 from sluice.plan.ownership import name_in_kafka
-from sluice.plan.schema.compatibility import find_lost_versions, is_enforced
+from sluice.plan.schema.compatibility import find_lost_versions, is_enforced, name_version
 from sluice.plan.schema.subjects import apply_options, explain_foreign_subject, name_import_subject
 from sluice.plan.tenant.prefixes import Tenancy
+from sluice.plan.text import join_some
 from sluice.schema.schema import Schema, compile_schema
 from sluice.schema.schema_text_and_versions import SchemaText, SchemaVersion, make_text
 
@@ -165,6 +166,7 @@ class TopicSchemas:
         """The schema of a Topic that has one, ready to be frozen. ``cluster`` is the one that the Topic refers to.
 
         Versions that can't be compiled, or have another format, are left out: their records have an unknown id.
+        An Event on the Topic reports them.
         """
         spec, name = _read_spec(topic), name_in_kafka(topic)
         schema = Schema.of(spec)
@@ -192,9 +194,22 @@ class TopicSchemas:
         if stored and is_enforced(spec) and (loss := find_lost_versions(spec, stored)) is not None:
             raise UserError(loss.reason, f"the schema of {key_of(topic)} is refused: {loss.message}")
         try:
-            return await asyncio.to_thread(_compile_versions, schema)
+            schema, unreadable = await asyncio.to_thread(_compile_versions, schema)
         except ValueError as error:
             raise UserError(Reason.SCHEMA_INVALID, f"the schema of {key_of(topic)} is invalid: {error}") from error
+        if unreadable:
+            self._report_unreadable(topic, unreadable)
+        return schema
+
+    def _report_unreadable(self, topic: Body, unreadable: Mapping[str, str]) -> None:
+        from sluice.engine.runtime.conditions import parse_without_spec  # late: it imports this module through Context
+
+        name, why = next(iter(unreadable.items()))
+        message = (
+            f"Sluice can't use {join_some(list(unreadable))} of this topic's schema, so replays treat the affected "
+            f"records as having an unknown schema id; {name} {why}"
+        )
+        self._context.events.publish(parse_without_spec(topic), "Warning", "SchemaVersionsUnreadable", message)
 
     async def find_versions(
         self, topic: Body, cluster: Cluster, texts: Sequence[SchemaText], *, of_keys: bool = False
@@ -239,17 +254,22 @@ def _read_spec(topic: Body) -> TopicSchema:
         raise UserError(Reason.SCHEMA_INVALID, f"the schema of {key_of(topic)} can't be read: {error}") from error
 
 
-def _compile_versions(schema: Schema) -> Schema:
-    """Add Protobuf's descriptors, and drop the versions that can't be read. Raises ValueError for the current one."""
+def _compile_versions(schema: Schema) -> tuple[Schema, dict[str, str]]:
+    """Add Protobuf's descriptors, and drop the versions that can't be read. Raises ValueError for the current one.
+
+    Also returns why each version was dropped, by the version's name.
+    """
 
     def compile_text(text: SchemaText) -> SchemaText:
         return replace(text, descriptors=getattr(compile_schema(text), "descriptors", None))
 
-    versions = []
+    versions, unreadable = [], {}
     for version in schema.versions:
-        try:
-            if version.text.format == schema.format:
-                versions.append(replace(version, text=compile_text(version.text)))
-        except ValueError:
+        if version.text.format != schema.format:
+            unreadable[name_version(version)] = f"has the format {version.text.format} instead of {schema.format}"
             continue
-    return replace(schema, descriptors=compile_text(schema.text).descriptors, versions=tuple(versions))
+        try:
+            versions.append(replace(version, text=compile_text(version.text)))
+        except ValueError as error:
+            unreadable[name_version(version)] = f"can't be compiled: {error}"
+    return replace(schema, descriptors=compile_text(schema.text).descriptors, versions=tuple(versions)), unreadable

@@ -356,6 +356,7 @@ async def test_a_soft_deleted_subject_that_the_registry_hides_gets_a_new_version
     key = await apply(world, definition=V2, registry="Register")
     assert (world.condition(key, "SchemaReady"), world.status(key)["schema"]["version"]) == (ACCEPTED, 2)
     assert [version.number for version in (await resolve(world, key)).versions] == [1, 2]
+    assert not world.find_events("SchemaVersionsUnreadable")
 
 
 async def test_a_follower_says_at_once_that_its_schema_cannot_be_compiled(world, registry):
@@ -366,6 +367,24 @@ async def test_a_follower_says_at_once_that_its_schema_cannot_be_compiled(world,
         ("False", "SchemaInvalid"),
     )
     assert "look-around" in world.message(key, "SchemaReady")
+
+
+@pytest.mark.parametrize(
+    ("earlier", "why"),
+    [
+        ({"schema": '{"pattern": "(?=a)"}', "schemaType": "JSON"}, "can't be compiled: "),
+        ({"schema": V1}, "has the format Avro instead of JSONSchema"),
+    ],
+)
+async def test_an_earlier_version_that_replays_cannot_use_is_reported(world, registry, earlier, why):
+    registry.answer("PUT", "/config/orders-value", {"compatibility": "NONE"})
+    for version in (earlier, {"schema": '{"type": "string"}', "schemaType": "JSON"}):
+        registry.answer("POST", "/subjects/orders-value/versions", version)
+    key = await apply(world, format="JSONSchema", registry="Follow")
+    assert [version.number for version in (await resolve(world, key)).versions] == [2]
+    (message,) = world.find_events("SchemaVersionsUnreadable")
+    assert message.startswith("Sluice can't use version 1 (id 1) of this topic's schema, so replays treat")
+    assert f"; version 1 (id 1) {why}" in message
 
 
 async def test_an_import_may_be_longer_than_a_definition_and_comments_are_not_registered(world, registry):
