@@ -65,3 +65,8 @@ def format_bytes(size: int) -> str:
     """Bytes as a quantity for people, to a tenth: ``9.8Gi``."""
     power = min(max(0, size.bit_length() - 1) // 10, 4)
     return f"{size / 1024**power:.1f}".removesuffix(".0") + ("", "Ki", "Mi", "Gi", "Ti")[power]
+
+
+def describe_bytes(size: int) -> str:
+    """Bytes in a sentence, where a number needs a unit: ``9.8Gi``, ``512 bytes``."""
+    return format_bytes(size) if size >= 1024 else format_count(size, "byte")

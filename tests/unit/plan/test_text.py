@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sluice.plan.text import format_count, format_occurrences, is_or_are, join_alternatives, name_items
+from sluice.plan.text import describe_bytes, format_count, format_occurrences, is_or_are, join_alternatives, name_items
 
 
 def test_verbs_and_nouns_agree_with_the_number() -> None:
@@ -22,3 +22,7 @@ def test_verbs_and_nouns_agree_with_the_number() -> None:
 def test_alternatives_end_with_or():
     joined = [join_alternatives(list("abcdefg"[:count])) for count in (1, 2, 3, 7)]
     assert joined == ["a", "a or b", "a, b or c", "a, b, c, d, e or 2 others"]
+
+
+def test_a_size_in_a_sentence_always_has_a_unit() -> None:
+    assert [describe_bytes(size) for size in (0, 1, 1023, 1024)] == ["0 bytes", "1 byte", "1,023 bytes", "1Ki"]

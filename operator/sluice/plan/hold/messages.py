@@ -12,7 +12,7 @@ from sluice.api.retention_hold import HeldTopic
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, DeletionPolicy
 from sluice.plan.hold.steps import HoldFacts
 from sluice.plan.kafka_types import ConfigValue
-from sluice.plan.text import format_bytes, join_some, name_items
+from sluice.plan.text import describe_bytes, join_some, name_items
 from sluice.plan.times import describe_duration
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.record_lifetime import policies_in
@@ -144,7 +144,7 @@ def _describe_losses(policy: str, config: Mapping[str, ConfigValue]) -> str | No
         if (age := _limit(config.get(RETENTION_MS))) is not None:
             lost.append(f"records older than {describe_duration(timedelta(milliseconds=age))}")
         if (size := _limit(config.get(RETENTION_BYTES))) is not None:
-            lost.append(f"the oldest records of partitions above {format_bytes(size)}")
+            lost.append(f"the oldest records of partitions above {describe_bytes(size)}")
     if "compact" in policies:
         lost.append("all but the latest record of each key")
     return " and ".join(lost) or None

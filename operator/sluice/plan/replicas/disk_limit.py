@@ -14,7 +14,7 @@ from typing import Final
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.plan.kafka_types import LogDir, Reassignment, TopicPartition
 from sluice.plan.replicas.replication_factor import Placement
-from sluice.plan.text import format_bytes
+from sluice.plan.text import describe_bytes
 
 LIMIT_PERCENT: Final = 85
 """The limit to which Sluice fills a disk with replicas, unless the spec sets another limit. The remaining room is for
@@ -50,7 +50,7 @@ class DiskSizes:
     def shortage(self, short: Mapping[int, int]) -> str:
         """The message about the room that each disk lacks, with the remedy."""
         lacks = ", ".join(
-            f"broker {broker} needs {format_bytes(_round_up(size))} more" for broker, size in sorted(short.items())
+            f"broker {broker} needs {describe_bytes(_round_up(size))} more" for broker, size in sorted(short.items())
         )
         return (
             f"copying the replicas would fill disks above {self.percent} %: {lacks}. Raise storage.size in these "

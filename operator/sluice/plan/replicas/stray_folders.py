@@ -16,7 +16,7 @@ from typing import Final
 from sluice.api.failover import UncleanElection
 from sluice.api.storage_status import BrokerStrayFolders
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.text import format_bytes, format_count, name_items
+from sluice.plan.text import describe_bytes, format_bytes, format_count, name_items
 
 _LONGEST_NAME: Final = 255
 
@@ -118,7 +118,7 @@ def _is_topic_deleted(folder: StrayFolder, topics: StrayTopics) -> bool:
 def describe_deletion(broker: int, deleted: Collection[StrayFolder]) -> str:
     """The message of the Event about deleted stray folders."""
     topics = name_items("topic", sorted({folder.topic for folder in deleted}))
-    size = format_bytes(sum(folder.size_bytes for folder in deleted))
+    size = describe_bytes(sum(folder.size_bytes for folder in deleted))
     return (
         f"Sluice deleted {format_count(len(deleted), 'stray folder')} of {topics} on broker {broker}, which freed "
         f"{size}. Stray folders contain leftover data of replicas that were moved or deleted"
@@ -129,7 +129,7 @@ def report_stray_folders(
     broker: int, left: Mapping[StrayFolder, StrayVerdict], failure: str = ""
 ) -> BrokerStrayFolders:
     """The status entry of a broker with stray folders. ``failure``: why those that may be deleted still exist."""
-    size = format_bytes(sum(folder.size_bytes for folder in left))
+    size = sum(folder.size_bytes for folder in left)
     topics: dict[StrayVerdict, set[str]] = defaultdict(set)
     for folder, verdict in left.items():
         topics[verdict].add(folder.topic)
@@ -141,10 +141,10 @@ def report_stray_folders(
     ]
     folders = format_count(len(left), "stray folder")
     message = (
-        f"broker {broker} has {size} in {folders} (leftover replica data that Kafka no longer uses): "
+        f"broker {broker} has {describe_bytes(size)} in {folders} (leftover replica data that Kafka no longer uses): "
         f"{'; '.join(reasons)}"
     )
-    return BrokerStrayFolders(broker=broker, folders=len(left), size=size, message=message)
+    return BrokerStrayFolders(broker=broker, folders=len(left), size=format_bytes(size), message=message)
 
 
 def report_unseen_folders(broker: int, why: str, before: BrokerStrayFolders | None) -> BrokerStrayFolders:

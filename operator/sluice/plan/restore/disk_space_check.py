@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from sluice.plan.kafka_types import LogDir
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
-from sluice.plan.text import format_bytes, join_some, name_items
+from sluice.plan.text import describe_bytes, join_some, name_items
 
 _RESERVE_PERCENT: Final = 5
 _LARGEST_RESERVE: Final = 10 * 2**30
@@ -51,7 +51,7 @@ def judge_room(
     if silent := sorted(set(brokers) - rooms.keys()):
         unknown = (
             f"Kafka doesn't report the free disk space of {_name_brokers(silent)}. Check that the brokers have room"
-            f" for about {format_bytes(need)}, which includes all replicas"
+            f" for about {describe_bytes(need)}, which includes all replicas"
         )
         return RoomVerdict(warnings=[unknown])
     known = [topic for topic in local if not topic.is_size_estimated]
@@ -74,7 +74,7 @@ def judge_room(
         )
         return RoomVerdict(warnings=[f"{doubt}. {pauses}"])
     if small := sorted(broker for broker, room in rooms.items() if room * len(rooms) < need):
-        share = f"each broker will receive about {format_bytes(need // len(rooms))}"
+        share = f"each broker will receive about {describe_bytes(need // len(rooms))}"
         lacking = _name_brokers(small, "have")
         return RoomVerdict(
             warnings=[f"the restore may not fit: {share}, but {lacking} less free space than that. {pauses}"]
@@ -114,18 +114,18 @@ def _explain_shortage(topics: Sequence[RestoredTopic], replicas: Mapping[str, in
     usable = sum(min(room, one_copy) for room in rooms)  # a broker has at most one replica of each partition
     largest = sorted(topics, key=lambda topic: (-topic.size, topic.name))
     if need > usable:
-        sizes = join_some([f"{topic.name} has {format_bytes(topic.size)}" for topic in largest], 3)
+        sizes = join_some([f"{topic.name} has {describe_bytes(topic.size)}" for topic in largest], 3)
         return (
-            f"it needs {format_bytes(need)} including all replicas, but there is only room for {format_bytes(usable)}"
-            f" ({sizes})"
+            f"it needs {describe_bytes(need)} including all replicas, but there is only room for"
+            f" {describe_bytes(usable)} ({sizes})"
         )
     rooms.sort(reverse=True)
     for topic in largest:
         size, room = max(topic.sizes), rooms[min(replicas[topic.name], len(rooms)) - 1]
         if size > room:
             return (
-                f"each replica of {topic.name}-{topic.sizes.index(size)} needs {format_bytes(size)}, but one replica"
-                f" would have to be placed on a broker that only has room for {format_bytes(room)}"
+                f"each replica of {topic.name}-{topic.sizes.index(size)} needs {describe_bytes(size)}, but one replica"
+                f" would have to be placed on a broker that only has room for {describe_bytes(room)}"
             )
     return None
 

@@ -10,7 +10,7 @@ from sluice.api.restore import MOST_LISTED_TOPICS, RestoredTopicSize, RestorePha
 from sluice.plan.restore.frozen_plan import CAVEAT, RestorePlan
 from sluice.plan.restore.missing_records_confirmation import MissingConsent
 from sluice.plan.restore.progress import Positions, count_bytes, count_records, measure_percent
-from sluice.plan.text import format_bytes, format_count
+from sluice.plan.text import describe_bytes, format_count
 from sluice.plan.times import describe_duration, format_time
 
 _SPEED_WINDOW: Final = timedelta(minutes=1)
@@ -85,11 +85,11 @@ def report_progress(
         speed = max(0, round((last.bytes - first.bytes) / seconds))
         if last.share > first.share and not delay:
             left = round((1 - last.share) * seconds / (last.share - first.share))
-    written = format_bytes(counts["bytes"])
+    written = describe_bytes(counts["bytes"])
     parts = [
         f"restoring {plan.describe()}: {counts['percent']} % done",
-        f"{written} of about {format_bytes(started.total_bytes)}" if started.total_bytes else written,
-        f"{format_bytes(speed)} per second" if speed and not delay else "",
+        f"{written} of about {describe_bytes(started.total_bytes)}" if started.total_bytes else written,
+        f"{describe_bytes(speed)} per second" if speed and not delay else "",
         f"about {describe_duration(timedelta(minutes=max(1, round(left / 60))))} left" if left is not None else "",
     ]
     message = "; ".join(filter(None, [", ".join(filter(None, parts)), delay]))

@@ -13,6 +13,7 @@ from sluice.plan.replicas.stray_folders import (
     StrayFolder,
     StrayTopics,
     StrayVerdict,
+    describe_deletion,
     judge_stray_folder,
     list_stray_warnings,
     report_stray_folders,
@@ -82,6 +83,14 @@ def test_the_report_has_the_size_and_the_reason_for_each_topic():
         "bills can't be deleted (permission denied); the folders of topic orders are kept until their "
         "RetentionHold ends"
     )
+
+
+def test_a_small_size_has_a_unit_in_sentences_and_remains_a_quantity_in_the_status():
+    small = replace(FOLDER, size_bytes=43)
+    entry = report_stray_folders(4, {small: StrayVerdict.HELD})
+    assert entry.size == "43"
+    assert entry.message.startswith("broker 4 has 43 bytes in 1 stray folder")
+    assert "which freed 43 bytes. " in describe_deletion(4, [small])
 
 
 def test_brokers_that_cannot_be_asked_cause_a_warning_only_if_they_may_lack_room():

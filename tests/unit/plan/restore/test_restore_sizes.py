@@ -74,6 +74,10 @@ def test_large_disks_dont_make_up_for_a_small_one_that_has_a_replica_of_everythi
     assert "room for 85Gi" in judge(make_plan(make_topic("orders", 20, 20)), 100, 100, 10).refusal
 
 
+def test_no_room_at_all_has_a_unit():
+    assert "there is only room for 0 bytes (" in judge(make_plan(make_topic("orders", 20)), 1, 1, 1).refusal
+
+
 def test_a_partition_cannot_be_spread_over_brokers():
     refusal = judge(make_plan(make_topic("orders", 1, 50)), *[50] * 6, replicas=1).refusal
     assert "each replica of orders-1 needs 50Gi, but one replica would have to be placed" in refusal
@@ -133,7 +137,7 @@ def test_speed_and_time_left_are_those_of_the_last_minute_and_go_by_bytes_rather
         samples = add_sample(samples, plan, positions, start + timedelta(seconds=seconds))
         return report_progress(started, plan, positions, samples, "")
 
-    assert report(0, 0).message.endswith("50 % done, 0 of about 100Gi")
+    assert report(0, 0).message.endswith("50 % done, 0 bytes of about 100Gi")
     report(600, 1)
     report(630, 4)
     status = report(660, 7)
