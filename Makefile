@@ -13,7 +13,7 @@ unexport PYTHONDONTWRITEBYTECODE
 export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup venv check binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
+.PHONY: help setup venv check unit binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
 	e2e test bench docs picture lock generate clean clean-cache
 
 help: ## This list
@@ -30,20 +30,23 @@ demo-disaster: ## Archive the flights, destroy their cluster, restore it, and ch
 demo-down: venv ## Remove everything that the demos made
 	@$(PYTHON) -m demo down
 
-test: setup ## check, and every kind once with real servers, in 20 minutes (KEEP=1: the local Kubernetes stays)
+test: setup ## check, and every kind once with real servers, in 25 minutes (KEEP=1: the local Kubernetes stays)
 	@$(PYTHON) -m hack.run_suites core
 
 test-%: setup ## The other tests of a subject (hack/suites.py), such as test-replay or test-keys; test-all: every test
 	@$(PYTHON) -m hack.run_suites $*
 
-check: venv ## Static checks and unit tests (the inner loop)
+check: venv ## Static checks and the quick unit tests (the inner loop)
 	$(VENV)/bin/ruff format --check -q .
 	# Without its cache, which doesn't notice that a module that imports are sorted by has come or gone.
 	@$(VENV)/bin/ruff check -q --no-cache .
 	$(VENV)/bin/mypy
 	PYTHONPATH=operator $(VENV)/bin/lint-imports --no-cache
 	$(PYTHON) -m sluice.api.generate --check
-	$(VENV)/bin/pytest -n auto --timeout=60 tests/unit
+	@$(MAKE) --no-print-directory unit SUITE=core
+
+unit: venv ## All unit tests, also those that use the simulation; only those: SUITE=simulation
+	$(VENV)/bin/pytest -n auto --timeout=60 $(if $(SUITE),--suite=$(SUITE)) tests/unit
 
 # Tests mostly wait for servers, so that three workers share two cores well; each starts servers of its own.
 # make test runs both targets at once, with two workers each. Two groups of scenarios are all that most suites have.

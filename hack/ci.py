@@ -1,4 +1,4 @@
-"""The part of ``.ci/run`` after ``make test``: as many suites as fit, those of recent changes first.
+"""The part of ``.ci/run`` after ``make test``: the simulation, then as many suites as fit, recent changes first.
 
 ``python -m hack.ci CODE``, with the exit code of ``make test``. Runs remember nothing: the history decides.
 """
@@ -14,7 +14,7 @@ from typing import Final
 from hack.cache import ROOT
 from hack.phases import Result
 from hack.run_suites import SuiteRun, minutes_since_start, run_suites
-from hack.suites import CORE, SUITES, Suite
+from hack.suites import CORE, SIMULATION, SUITES, Suite
 
 LIMIT_MINUTES: Final = 60
 """No suite begins that would end later."""
@@ -44,7 +44,7 @@ def main(code_of_test: int) -> int:
     """Run them; 0 if ``make test`` and all that ran have passed."""
     clock = minutes_since_start()
     core = SuiteRun(CORE.name, clock(), [Result("test", clock() * 60, code_of_test, [])])
-    suites = order_suites(*recent_changes(ROOT))
+    suites = [SIMULATION, *order_suites(*recent_changes(ROOT))]
     print(f"\nci: suites in this order, as far as they end by minute {LIMIT_MINUTES}:", *(one.name for one in suites))
     runs = [core, *run_suites(suites, lambda suite: clock() + suite.minutes <= LIMIT_MINUTES)]
     ran = {run.name for run in runs}

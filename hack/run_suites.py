@@ -19,7 +19,7 @@ from typing import Final
 
 from hack.cache import ROOT
 from hack.phases import Result, report, run_phases
-from hack.suites import BUDGET_MINUTES, BY_NAME, CORE, LEVELS, SUITES, Suite
+from hack.suites import BUDGET_MINUTES, BY_NAME, CORE, LEVELS, SIMULATION, SUITES, Suite
 
 TIMES: Final = ROOT / "artifacts" / "times.json"
 """The last run's minutes, and those of its phases."""
@@ -44,7 +44,9 @@ class SuiteRun:
 def stages(suite: Suite) -> list[list[str]]:
     """The phases of a suite, one list after the other. Those of a list run side by side."""
     if suite is ALL:
-        return [["check", "binaries", "images"], *([level] for level in LEVELS)]
+        return [["check", "binaries", "images"], *stages(SIMULATION), *([level] for level in LEVELS)]
+    if suite is SIMULATION:
+        return [[f"unit SUITE={suite.name}"]]
     tests = [f"{level} SUITE={suite.name}" for level in suite.levels]
     if suite is CORE:
         return [["check", "binaries", "e2e-images"], tests]
@@ -103,7 +105,8 @@ def minutes_since_start() -> Callable[[], float]:
 def main(name: str) -> int:
     """Run a suite or all of them; 0 if all pass. The time is told, and fails nothing."""
     if name != ALL.name and name not in BY_NAME:
-        print(f"there is no suite {name}: take {', '.join(suite.name for suite in SUITES)} or all", file=sys.stderr)
+        names = ", ".join(suite.name for suite in (*SUITES, SIMULATION))
+        print(f"there is no suite {name}: take {names} or all", file=sys.stderr)
         return 2
     clock = minutes_since_start()
     runs = run_suites([BY_NAME.get(name, ALL)])

@@ -9,7 +9,7 @@ from typing import Final
 
 LEVELS: Final = {"integration": "tests/integration/", "e2e": "e2e/"}
 """Folders of the tests that need servers, by the target of the Makefile that runs them."""
-BUDGET_MINUTES: Final = {"test": 20, "test-all": 68}
+BUDGET_MINUTES: Final = {"test": 25, "test-all": 100}
 """On two cores; ``make test`` with empty caches."""
 
 
@@ -56,9 +56,10 @@ def _package(*patterns: str) -> tuple[str, ...]:
 
 CORE: Final = Suite(
     "core",
-    minutes=16,
+    minutes=22,
     tests=(
         "tests/unit/",
+        "tests/unit/simulation/test_coverage.py",
         # None of these starts a Kafka of its own: they share three brokers, and the clusters `solo` and `trio`.
         *_integration(
             "archive/test_archive_kind.py",
@@ -85,6 +86,21 @@ CORE: Final = Suite(
     sources=(),
 )
 """``make test``: every kind once. Its minutes are with empty caches."""
+
+SIMULATION: Final = Suite(
+    "simulation",
+    minutes=10,
+    tests=(
+        "tests/unit/archive/test_catalog_model.py",
+        "tests/unit/bench/test_histories_of_benchmarks.py",
+        "tests/unit/engine/",
+        "tests/unit/simulation/",
+        "tests/unit/worker/test_faults.py",
+    ),
+    sources=(),
+)
+"""The unit tests that run reconcilers and workers against test doubles. Any change may break them, so CI always runs
+them. They take two thirds of the unit tests' time, which is too long for ``make check``."""
 
 SUITES: Final = (
     Suite(
@@ -184,7 +200,7 @@ SUITES: Final = (
     ),
     Suite(
         "install",
-        minutes=20,
+        minutes=22,
         tests=(
             *_integration("chart/", "cli/", "crds/test_new_rules.py", "demo/", "external/", "runtime/"),
             *_scenarios(
@@ -284,7 +300,7 @@ SUITES: Final = (
 )
 """``make test-<name>``."""
 
-BY_NAME: Final = {suite.name: suite for suite in (CORE, *SUITES)}
+BY_NAME: Final = {suite.name: suite for suite in (CORE, SIMULATION, *SUITES)}
 
 SKIPS: Final = {
     "without root": _integration(

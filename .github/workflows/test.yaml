@@ -17,7 +17,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150 # make test-all takes about half of it with nothing in the cache
+    timeout-minutes: 180 # make test-all may take 100 minutes, and longer with nothing in the cache
     steps:
       - uses: actions/checkout@v4
         with:

@@ -12,7 +12,7 @@ import pytest
 from hack import ci, run_suites
 from hack.cache import ROOT
 from hack.phases import Result
-from hack.suites import BUDGET_MINUTES, BY_NAME, SUITES
+from hack.suites import BY_NAME, CORE, SIMULATION, SUITES
 
 NAMES = [suite.name for suite in SUITES]
 
@@ -80,6 +80,11 @@ def test_a_suites_scenarios_run_also_if_its_integration_tests_fail(phases):
     assert (phases.ran, phases.nodes) == (["integration SUITE=keys", "e2e SUITE=keys", "cluster-down"], {"keys": "3"})
 
 
+def test_the_simulation_needs_no_servers(phases):
+    assert run_suites.main("simulation") == 0
+    assert phases.ran == ["unit SUITE=simulation"]
+
+
 def test_a_suite_without_scenarios_needs_no_kubernetes(phases):
     assert run_suites.main("cert-manager") == 0
     assert phases.ran == ["integration SUITE=cert-manager"]
@@ -89,15 +94,15 @@ def test_make_test_tells_its_time_beside_its_budget_and_is_not_failed_by_it(phas
     phases.now += 60 * 30
     assert run_suites.main("core") == 0
     minutes = 30 + BY_NAME["core"].minutes
-    assert f"make test took {minutes:.1f} minutes; its budget on two cores is 20: OVER" in capsys.readouterr().out
+    assert f"make test took {minutes:.1f} minutes; its budget on two cores is 25: OVER" in capsys.readouterr().out
     assert json.loads(run_suites.TIMES.read_text())["minutes"] == pytest.approx(minutes)
 
 
-def test_make_test_all_runs_both_levels_whole(phases, capsys):
+def test_make_test_all_runs_all_levels_whole(phases, capsys):
     assert run_suites.main("all") == 0
-    assert phases.ran == ["check", "binaries", "images", "integration", "e2e", "cluster-down"]
+    assert phases.ran == ["check", "binaries", "images", "unit SUITE=simulation", "integration", "e2e", "cluster-down"]
     assert os.environ["NODES"] == "3"
-    assert "its budget on two cores is 68\n" in capsys.readouterr().out
+    assert "its budget on two cores is 100\n" in capsys.readouterr().out
 
 
 def test_a_mistyped_suite_is_refused_with_those_that_exist(phases, capsys):
@@ -147,8 +152,9 @@ def test_recent_changes_are_those_of_the_day_up_to_the_last_commit_and_of_branch
     assert ci.recent_changes(tmp_path)[1] == {"recent", "of a branch"}
 
 
-def test_every_suite_fits_into_cis_hour_if_it_comes_first():
-    assert [suite.name for suite in SUITES if BUDGET_MINUTES["test"] + suite.minutes > ci.LIMIT_MINUTES] == []
+def test_every_suite_fits_into_cis_hour_if_it_comes_first_after_the_simulation():
+    before = CORE.minutes + SIMULATION.minutes
+    assert [suite.name for suite in SUITES if before + suite.minutes > ci.LIMIT_MINUTES] == []
 
 
 @pytest.fixture
@@ -162,7 +168,7 @@ def test_ci_begins_no_suite_that_would_end_after_an_hour_but_a_later_one_that_fi
     in_ci.now += 60 * (60 - shortest.minutes) - 1
     assert ci.main(0) == 0
     assert list(in_ci.nodes) == [shortest.name]
-    left_out = ", ".join(name for name in NAMES if name != shortest.name)
+    left_out = ", ".join(name for name in (SIMULATION.name, *NAMES) if name != shortest.name)
     assert capsys.readouterr().out.endswith(f"failed:   none\nleft out: {left_out}\n")
 
 
@@ -170,7 +176,7 @@ def test_ci_begins_no_suite_that_would_end_after_an_hour_but_a_later_one_that_fi
 def test_ci_goes_on_after_a_failure_and_fails(code, failing, failed, in_ci, capsys):
     in_ci.failing = {failing}
     assert ci.main(code) == 1
-    assert list(in_ci.nodes)[:2] == NAMES[:2]
+    assert list(in_ci.nodes)[:3] == [SIMULATION.name, *NAMES[:2]]
     passed, failures, _ = capsys.readouterr().out.splitlines()[-3:]
     assert f"{NAMES[1]} (" in passed
     assert failures.startswith(f"failed:   {failed} (")

@@ -8,7 +8,7 @@ from fnmatch import filter as matching
 import pytest
 
 from hack.cache import ROOT
-from hack.suites import BY_NAME, CORE, LEVELS, SKIPS, SUITES, names_test, suite_of
+from hack.suites import BY_NAME, CORE, LEVELS, SIMULATION, SKIPS, SUITES, names_test, suite_of
 
 FILES = [
     str(path.relative_to(ROOT))
@@ -40,7 +40,12 @@ def test_no_file_of_tests_lies_where_no_suite_looks():
     files = matching(FILES, "*/test_*.py") + matching(FILES, "test_*.py")
     assert len(files) > 300
     assert [file for file in files if not any(suite.may_have(file) for suite in BY_NAME.values())] == []
-    assert [name for name in NAMES if not name.startswith(tuple(LEVELS.values()))] == ["tests/unit/"]
+    assert [name for name in NAMES if not name.startswith(("tests/unit/", *LEVELS.values()))] == []
+
+
+def test_only_the_two_suites_that_run_unit_tests_have_any():
+    assert [name for suite in SUITES for name in suite.tests if name.startswith("tests/unit/")] == []
+    assert SIMULATION.levels == []
 
 
 def test_no_two_suites_have_the_same_name_of_tests():
@@ -54,6 +59,8 @@ def test_every_pattern_of_sources_matches_a_file():
 @pytest.mark.parametrize(
     ("test", "suite"),
     [
+        ("tests/unit/plan/test_new.py::test_it", "core"),
+        ("tests/unit/engine/topic/test_new.py::test_it", "simulation"),
         ("tests/integration/cluster/test_new.py::test_it", "cluster"),
         ("tests/integration/cluster/test_leaders.py::test_it", "failover"),
         ("tests/integration/replay/test_rewind.py::test_to_a_time_once_and_back[utc]", "core"),
