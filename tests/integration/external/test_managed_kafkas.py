@@ -85,7 +85,7 @@ TABLE: Final = {
     ),
     "few-requests": Row(
         Restrictions(hidden_topics=HIDDEN, missing=(*PASSWORDS, *QUOTAS, *INSPECTIONS)),
-        NO_PASSWORDS | NO_QUOTAS | {Kind.HOLDS: Says("Watched", "or Kafka doesn't report that it is", "Partly")},
+        NO_PASSWORDS | NO_QUOTAS | {Kind.HOLDS: Says("Watched", "or Kafka doesn't report whether it is", "Partly")},
     ),
     "few-rights": Row(
         Restrictions(

@@ -86,8 +86,8 @@ async def observe_held_topics(
     observed = replace(observed, facts=replace(observed.facts, denied=denied, known=known))
     if not (cluster.may_alter and cluster.may_alter_configs):
         return observed.without_acls(
-            "it isn't a super user of this Kafka cluster (or Kafka doesn't report that it is), so ACLs that deny an "
-            "operation to all users would also apply to Sluice",
+            "it isn't a super user of this Kafka cluster (or Kafka doesn't report whether it is), so ACLs that deny "
+            "an operation to all users would also apply to Sluice",
             binds_sluice=True,
         )
     return _without_lockout(observed, names, others) if external else observed
