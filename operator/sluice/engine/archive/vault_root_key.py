@@ -61,11 +61,12 @@ async def destroy_dropped_keys(scan: ArchiveScan) -> None:
         while newest < version:
             newest = await keyrings.root_key.rotate(archive_id)
         if version > _find_announced(scan, in_use):
+            # Without the first time, the Event for a version that is added again would be dropped as a repetition.
             message = (
-                f"Sluice added version {version} to the transit key. To destroy old encryption keys, it will"
-                f" re-encrypt all keyrings with this version at {format_ms(max(start_ms, now_ms))}, or earlier if"
-                " another Erasure requires it. Back up Vault before then, because backups without this version will no"
-                " longer be able to decrypt the archive"
+                f"Sluice added version {version} to the transit key at {format_ms(now_ms)}. To destroy old encryption"
+                f" keys, it will re-encrypt all keyrings with this version at {format_ms(max(start_ms, now_ms))}, or"
+                " earlier if another Erasure requires it. Back up Vault before then, because backups without this"
+                " version will no longer be able to decrypt the archive"
             )
             await _announce(scan, version, message, None)
     if is_due:

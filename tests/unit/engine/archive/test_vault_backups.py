@@ -132,6 +132,19 @@ async def test_a_version_that_a_restored_vault_lacks_is_added_and_told_again():
     assert (len(world.find_events("RootKeyRotated")), list_audited(world)) == (2, [2, 2])
 
 
+async def test_a_version_that_is_added_again_within_minutes_has_an_event_that_is_no_repetition():
+    world = await start_archive(**VAULT)
+    orders, backup = world.writer.add_topic("orders"), back_up(world)
+    await archive_records(world, orders)
+    await world.writer.erase(orders, b"ann")
+    for _ in range(2):
+        await go_on(world, minutes=1)
+    assert list_versions(world) == [1, 2]
+    world.vault.versions.update(backup.versions)
+    await go_on(world, minutes=1)
+    assert (list_versions(world), len(set(world.find_events("RootKeyRotated")))) == ([1, 2], 2)
+
+
 async def test_last_midnights_backup_has_the_version_for_a_job_that_outlasts_another_destruction():
     world = await start_archive(**VAULT)
     orders = world.writer.add_topic("orders")
