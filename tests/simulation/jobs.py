@@ -195,6 +195,10 @@ class JobController:
             self._server.merge("Pod", container.namespace, name, {"status": {"conditions": [disrupted]}})
         self._stop(container)
 
+    def fail(self, job):
+        """End a Job as if its pods had used up their tries."""
+        self._end_job(job, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+
     def find_obstacle(self, job):
         """The obstacle that keeps a worker of a Job from starting, or None."""
         uid = job["metadata"]["uid"]
@@ -377,7 +381,7 @@ class JobController:
         if action == "FailJob":
             self._end_job(job, "Failed", "PodFailurePolicy", f"Containers failed with exit codes {codes}")
         elif self._failures[uid, "Count"] > job["spec"]["backoffLimit"]:
-            self._end_job(job, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+            self.fail(job)
         else:
             failures = self._failures[uid, "Count"] + self._failures[uid, "Ignore"]
             self._not_before[uid] = loop.time() + min(_LONGEST_BACKOFF, _FIRST_BACKOFF * 2 ** (failures - 1))

@@ -25,6 +25,15 @@ def test_the_oldest_point_comes_back_after_nights_with_erasures_a_lost_pack_and_
         assert simulation.is_ready(ARCHIVE)
 
 
+def test_a_restore_outlasts_failed_workers_after_the_bucket_has_lost_an_erasure_and_a_rotation():
+    with story("ages", 6) as simulation:
+        simulation.days.live(traffic=1, erase=CUSTOMERS, chore="rotation")
+        simulation.days.live(traffic=2, fault="restore from a backup")
+        simulation.days.live(traffic=3, fault="pause", rehearsal="restore with failed workers")
+        rotations = [one for one in simulation.find_notices(ARCHIVE) if one.reason == "RootKeyRotated"]
+        assert (simulation.archive.uses_vault, len(rotations), len(simulation.erasures.hidden)) == (False, 2, 1)
+
+
 def test_the_comparison_notices_an_expiry_that_takes_records_which_a_point_needs():
     def ignore_older_points(present, first_commit, staying, _):
         return plan_expiry(present, first_commit, staying, {})

@@ -8,8 +8,12 @@
 ``replays.py``     each day: every topic by ``archive read``. On drawn days: a ReplayJob
 ``restores.py``    on drawn days: a restore by the operator and its workers, onto disks that fill up
 ``erasures.py``    Erasures and holds, and what they cost in the bucket
-``backups.py``     nightly backups of Vault
+``rewrites.py``    Jobs that are stuck for days, and the deletion of expired objects
+``backups.py``     nightly backups of Vault, and a Vault that is restored
+``root_keys.py``   rotations of a root key in a Secret
+``replicas.py``    a replica of the bucket that is behind, and a bucket with only its locked objects
 ``losses.py``      lost objects, and verifications
+``visitors.py``    a topic that is selected during long transactions, deleted, and then held
 ``clocks.py``      wrong clocks of the writer and the operator
 =================  ============================================================================================
 """
@@ -22,8 +26,12 @@ from tests.simulation.subjects.ages.erasures import NightlyErasures
 from tests.simulation.subjects.ages.losses import LostObjects
 from tests.simulation.subjects.ages.points import OfferedPoints
 from tests.simulation.subjects.ages.replays import AgedReplays
+from tests.simulation.subjects.ages.replicas import IncompleteCopies
 from tests.simulation.subjects.ages.restores import AgedRestores
+from tests.simulation.subjects.ages.rewrites import StuckRewrites
+from tests.simulation.subjects.ages.root_keys import SecretRotations
 from tests.simulation.subjects.ages.traffic import AgedTraffic, OneBroker
+from tests.simulation.subjects.ages.visitors import ShortLivedTopics
 
 AGES = (
     OneBroker,
@@ -32,8 +40,12 @@ AGES = (
     WrongClocks,
     AgedArchive,
     VaultBackups,
+    SecretRotations,
+    StuckRewrites,
     NightlyErasures,
+    IncompleteCopies,
     LostObjects,
+    ShortLivedTopics,
     OfferedPoints,
     AgedReplays,
     AgedRestores,

@@ -11,6 +11,7 @@ from contextlib import ExitStack
 from unittest.mock import patch
 
 from sluice.archive import access, cloud_store
+from sluice.archive.errors import ArchiveKeyError
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import SecretRootKey
 from sluice.cli.archive import bucket as cli_bucket
@@ -30,6 +31,14 @@ _PAGE_SIZE = 50
 _GROWING_FOLDERS = ("commits/", "packs/", "summaries/", "listings/")
 
 
+def _compute_fingerprint(key):
+    return hashlib.sha256(key).hexdigest()[:16]
+
+
+def _derive_next_key(key):
+    return hashlib.sha256(b"after " + key).digest()
+
+
 class AgedArchive(Subject):
     """The seed chooses the kind of root key and the lock.
 
@@ -37,6 +46,7 @@ class AgedArchive(Subject):
         repository: the archive, opened anew for each day's comparison.
         created: when each object was created, by the true clock. Jobs have created those in ``rewritten``.
         before_request: further coroutine functions that get each request's action and name, and may wait.
+        after_creation: functions that get the name of each new object.
     """
 
     name = "archive"
@@ -47,6 +57,7 @@ class AgedArchive(Subject):
         self.uses_vault, self.is_locked = chance.random() < 0.5, chance.random() < 0.3
         self._root_key, self.vault = chance.randbytes(32), MemoryVault()
         self.created, self.rewritten, self.before_request = {}, set(), []
+        self.after_creation, self._old_keys, self._users_bucket = [], [], None
         self.bucket = MemoryBucket(
             self.is_locked or chance.random() < 0.5,
             clock=lambda: int(simulation.now * 1000),
@@ -73,8 +84,8 @@ class AgedArchive(Subject):
             self.put_secret("root", {"token": b"a token"})
             encryption = {"vault": {"address": _VAULT, "secretName": "root"}}
         else:
-            self.put_secret("root", {"key": self._root_key.hex().encode()})
-            encryption = {"secretName": "root", "confirmedCopy": hashlib.sha256(self._root_key).hexdigest()[:16]}
+            self.put_root_keys()
+            encryption = {"secretName": "root", "confirmedCopy": _compute_fingerprint(self._root_key)}
         spec = {
             "clusterRef": {"name": CLUSTER.name},
             "topics": {"names": list(simulation.traffic.names)},
@@ -92,8 +103,22 @@ class AgedArchive(Subject):
         metadata = {"namespace": ARCHIVE.namespace, "name": name}
         self.simulation.kubernetes.put({"kind": "Secret", "metadata": metadata, "data": data, **fields})
 
-    def read(self, *flags):
-        """Run ``sluice archive read``; returns its result, and the entries that it has printed."""
+    def put_root_keys(self, *, with_old=False):
+        """Write the Secret, with the root key and the key for the next rotation."""
+        keys = [*(self._old_keys if with_old else ()), self._root_key, _derive_next_key(self._root_key)]
+        self.put_secret("root", {_compute_fingerprint(key): key.hex().encode() for key in keys})
+
+    def choose_next_root_key(self):
+        """From here on, the user reads the archive with the next key alone. Returns its fingerprint."""
+        self._old_keys.append(self._root_key)
+        self._root_key = _derive_next_key(self._root_key)
+        self._key_file.seek(0)
+        self._key_file.write(self._root_key.hex().encode())
+        return _compute_fingerprint(self._root_key)
+
+    def read(self, *flags, bucket=None):
+        """Run ``sluice archive read``, also on another ``bucket``; returns its result, and the printed entries."""
+        self._users_bucket = bucket
         root_key = ("--vault", _VAULT) if self.uses_vault else ("--root-key", self._key_file.name)
         result = self.simulation.command("archive", "read", self.bucket.url, *root_key, "--json", *flags)
         self.simulation.notices.pop()  # a story's log would have little else
@@ -103,6 +128,14 @@ class AgedArchive(Subject):
         """The archive as a process finds it that has only the bucket and the root key."""
         secret = SecretRootKey({"key": self._root_key.hex().encode()})
         return await ArchiveRepository.open(self.bucket.open(), (vault or self.vault) if self.uses_vault else secret)
+
+    async def try_keyrings(self, vault=None):
+        """The error with which the root key fails to open a keyring, or None."""
+        try:
+            await (await self.open(vault)).keyrings.list_keys()
+        except ArchiveKeyError as error:
+            return error
+        return None
 
     def open_anew(self):
         self.repository = self.simulation.run(self.open())
@@ -135,7 +168,9 @@ class AgedArchive(Subject):
         return getattr(write, "key", ("",))[0] == "Archive" or "archive" in str(write)
 
     def _open_store(self, address, lock, _):
-        return self.bucket.open(lock, may_delete=address.credentials["AWS_ACCESS_KEY_ID"] == "operator")
+        login = address.credentials["AWS_ACCESS_KEY_ID"]
+        bucket = (self._users_bucket if login == "user" else None) or self.bucket
+        return bucket.open(lock, may_delete=login == "operator")
 
     async def _receive(self, action, name):
         processes.end_if_killed()
@@ -149,4 +184,6 @@ class AgedArchive(Subject):
             self.created[name] = self.simulation.now
             if "archive-maintenance" in POD_COMMAND.get():
                 self.rewritten.add(name)
+            for hook in self.after_creation:
+                hook(name)
         processes.count_write()

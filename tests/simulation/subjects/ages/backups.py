@@ -1,15 +1,15 @@
-"""Nightly backups of Vault, and the rotations that may spoil them."""
+"""Nightly backups of Vault, the rotations that may spoil them, and a Vault that is restored."""
 
 import copy
 import itertools
 
-from sluice.archive.errors import ArchiveKeyError
 from tests.simulation.bucket import MemoryVault
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
 _ROTATED = "RootKeyRotated"
 _AUDIT = "sluice-replay-audit"
+_NOTICE_SECONDS = 60
 
 
 class VaultBackups(Subject):
@@ -23,9 +23,29 @@ class VaultBackups(Subject):
             self._backups.append((self.simulation.now, copy.deepcopy(self.simulation.archive.vault.versions)))
 
     def rotate(self):
-        if self.simulation.archive.uses_vault:
-            self._was_asked = True
-            self.simulation.annotate(ARCHIVE, {"sluice.dev/rotate": str(next(self._requests))})
+        self._was_asked = True
+        self.simulation.annotate(ARCHIVE, {"sluice.dev/rotate": str(next(self._requests))})
+
+    def restore(self):
+        """Restore Vault from the oldest backup that opens the archive. It has no version that isn't in use yet."""
+        simulation, archive = self.simulation, self.simulation.archive
+        in_use, _ = simulation.run(simulation.run(archive.open()).keyrings.read_destruction())
+        (versions,) = archive.vault.versions.values()
+        lost = {number for number in versions if number > in_use}
+        for number in lost:
+            del versions[number]
+        since = simulation.now
+
+        def is_announced():
+            return lost <= versions.keys() and any(
+                one.reason == _ROTATED for one in simulation.find_notices(ARCHIVE, since)
+            )
+
+        if lost and not archive.wait_until(is_announced, _NOTICE_SECONDS):
+            details = (
+                f"Vault has versions {sorted(versions)}, and the status {simulation.get_status(ARCHIVE)['transitKey']}"
+            )
+            simulation.violate("a version that Vault has lost is added and announced before the next backup", details)
 
     def compare(self):
         """Open all keyrings with the oldest backup that no Event has outdated."""
@@ -36,9 +56,7 @@ class VaultBackups(Subject):
         told = [one.time for one in notices if one.reason == _ROTATED]
         self._backups = [(taken, versions) for taken, versions in self._backups if taken > max(told, default=0)]
         for taken, versions in self._backups[:1]:
-            try:
-                simulation.run(self._open_all(versions))
-            except ArchiveKeyError as error:
+            if error := simulation.run(simulation.archive.try_keyrings(MemoryVault(versions=versions))):
                 promise = "a backup of Vault opens the archive until an Event tells of a rotation"
                 simulation.violate(promise, f"that of {simulation.write_date(taken)}: {error}")
         rotations = max(max(versions) for versions in simulation.archive.vault.versions.values()) - 1
@@ -51,7 +69,3 @@ class VaultBackups(Subject):
         if min(len(told), entries) < rotations:
             details = f"{rotations} rotations, {len(told)} Events and {entries} entries"
             simulation.violate("each rotation has an Event and an audit entry", details)
-
-    async def _open_all(self, versions):
-        repository = await self.simulation.archive.open(MemoryVault(versions=versions))
-        await repository.keyrings.list_keys()

@@ -7,6 +7,7 @@ from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.ages.archive import KEEP
 from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR, LEDGER, ORDERS
 from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.gitops import PAUSED
 
 DAYS = 3 * KEEP // DAY
 _HOURS = ((12, 12), (9, 15), (15, 9), (11, 13), (4, 9, 11))
@@ -14,8 +15,14 @@ _LONGER = 120
 """Seconds that each jump adds, so that what is daily is due on each day."""
 _POINT_SECONDS = 120
 """The manual: an Archive is ready with a restore point of the last two minutes."""
+_POINT_METRIC = "sluice_archive_restore_point_timestamp_seconds"
 _FAULTS = (
-    *[None] * 10,
+    *[None] * 5,
+    "stuck Job",
+    "restore from a backup",
+    "restore from a backup",
+    "pause",
+    "short-lived topic",
     "long transaction",
     "writer's clock ahead",
     "writer's clock behind",
@@ -29,8 +36,18 @@ _FAULTS = (
     "new operator",
     "new writer",
 )
-_CHORES = (*[None] * 8, "hold", "hold", "verification", "slow verification", "rotation")
-_REHEARSALS = (*[None] * 10, "replay", "replay", "restore", "restore", "restore onto a small disk")
+_CHORES = (*[None] * 7, "rotation", "hold", "hold", "verification", "slow verification", "rotation")
+_REHEARSALS = (
+    *[None] * 8,
+    "restore with failed workers",
+    "restore with a lost pack",
+    "replay",
+    "replay",
+    "restore",
+    "restore",
+    "restore onto a small disk",
+)
+"""In these three lists, let a new entry replace a None, so that each seed keeps the other entries that it draws."""
 
 
 def _list_erased_topics(days):
@@ -77,6 +94,7 @@ class Days(Subject):
             if fault == "outage" and number < len(hours) - 1:
                 continue  # neither operator nor writer runs, for longer than Kafka keeps a tombstone
             self._await_point()
+            simulation.rewrites.continue_if_due()
             if number == fault_at:
                 self._cause(fault, chance)
             if number == chore_at:
@@ -93,12 +111,15 @@ class Days(Subject):
             simulation.points,
             simulation.losses,
             simulation.replays,
+            simulation.rewrites,
+            simulation.replicas,
         ):
             subject.compare()
         if rehearsal == "replay":
             simulation.replays.replay(chance.choice((*simulation.traffic.names, CUSTOMERS)))
         elif rehearsal:
-            simulation.restores.rehearse(chance.choice((0, 0.3, 0.6, 1)), has_small_disk="small" in rehearsal)
+            age, obstacle = chance.choice((0, 0.3, 0.6, 1)), rehearsal.partition(" with ")[2]
+            simulation.restores.rehearse(age, has_small_disk="small" in rehearsal, obstacle=obstacle, chance=chance)
 
     def add_running_time(self, time, seconds):
         """The time at which processes have run for ``seconds`` since ``time``. They stand still in a jump."""
@@ -106,6 +127,11 @@ class Days(Subject):
         for start, length in self._jumps:
             end += length * (time - 0.002 <= start < end)
         return end
+
+    def pass_time(self, seconds):
+        """Jump, and let the writer and the operator catch up."""
+        self._jump(seconds)
+        self._await_point()
 
     def heal(self):
         self.simulation.losses.let_verification_end()
@@ -168,11 +194,40 @@ class Days(Subject):
                 simulation.traffic.add_partition()
                 simulation.traffic.produce(chance)
                 self._await_point()
+            case "stuck Job":
+                simulation.rewrites.get_stuck()
+            case "restore from a backup" if simulation.archive.uses_vault:
+                simulation.backups.restore()
+            case "restore from a backup":
+                simulation.replicas.fall_back()
+                self._await_point()
+            case "pause":
+                self._pause()
+            case "short-lived topic":
+                simulation.visitors.come_and_go()
             case "new operator":
                 simulation.start_operator()
             case "new writer":
                 for pod in [name for name in simulation.workers.controller.containers if "verify" not in name]:
                     simulation.workers.controller.kill(pod)
+
+    def _pause(self):
+        """The status of a paused Archive gets old, and a new operator knows nothing else about the archive."""
+        simulation = self.simulation
+        simulation.annotate(ARCHIVE, {PAUSED: "true"})
+        simulation.wait(1)
+        self._jump(HOUR)
+        simulation.start_operator()
+        simulation.wait(3)
+        promise, point = "an old restore point doesn't look healthy", simulation.get_status(ARCHIVE)["restorePoint"]
+        labels = {"namespace": ARCHIVE.namespace, "name": ARCHIVE.name}
+        measured = simulation.operator.parts.metrics.registry.get_sample_value(_POINT_METRIC, labels)
+        if measured != datetime.fromisoformat(point).timestamp():
+            simulation.violate(promise, f"the status has {point}, and the alert's metric {measured}")
+        if not (shown := simulation.command("archive", "show", ARCHIVE.name, "-n", ARCHIVE.namespace)).exit_code:
+            simulation.violate(promise, f"archive show succeeds: {shown.output}")
+        simulation.annotate(ARCHIVE, {PAUSED: None})
+        self._await_point()
 
     def _keep_transaction_open(self, chance):
         simulation = self.simulation
@@ -194,6 +249,8 @@ class Days(Subject):
                 )
             case "verification" | "slow verification":
                 simulation.losses.verify(chance.choice((0, -1, -1)) if "slow" in chore else None)
-            case "rotation":
+            case "rotation" if simulation.archive.uses_vault:
                 simulation.backups.rotate()
                 simulation.wait(1)
+            case "rotation":
+                simulation.rotations.rotate()

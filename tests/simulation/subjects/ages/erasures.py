@@ -5,10 +5,12 @@ from collections import defaultdict
 from datetime import datetime
 
 from sluice.api.objects import Key
+from sluice.archive.errors import DamagedArchiveError
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, HOUR
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+from tests.support.archives import parse_batches
 
 _UNDER_WAY = (None, "Searching", "Compacting")
 
@@ -26,14 +28,15 @@ class NightlyErasures(Subject):
     def prepare(self):
         self.requested, self.hidden, self.has_begun = set(), set(), False
         self.held, self._hold, self.ever_held = None, None, set()
-        self._numbers, self._open = itertools.count(1), {}
+        self._numbers, self._open, self._begun = itertools.count(1), {}, {}
         self._commits_by_pack, self._replaced_since, self._last_held = {}, {}, 0.0
 
-    def erase(self, name):
+    def erase(self, name, customer=None):
         """Erase a customer in one topic. The other topics keep the customer's records."""
         simulation = self.simulation
         key = Key("Erasure", CLUSTER.namespace, f"request-{next(self._numbers)}")
-        customer = simulation.traffic.retire_key()
+        customer, begun = customer or simulation.traffic.retire_key(), simulation.now
+        simulation.replicas.take()
         simulation.archive.put_secret(key.name, {"key": customer}, type="sluice.dev/erasure-key")
         spec = {"clusterRef": CLUSTER_REF, "topic": name, "secretName": key.name}
         self.requested.add((name, customer))
@@ -47,8 +50,17 @@ class NightlyErasures(Subject):
                 simulation.violate("a valid erasure isn't refused", simulation.get_condition(key))
             self._delete(key)
         else:
-            self.has_begun, self._open[key] = True, name
+            self.has_begun, self._open[key], self._begun[name, customer] = True, (name, customer), begun
             self.hidden.add((name, customer))
+
+    def forget_since(self, time):
+        """The bucket has lost the Erasures from that time on. Returns their topics and keys."""
+        lost = [erased for erased, begun in self._begun.items() if begun >= time]
+        self.hidden.difference_update(lost)
+        for key in [key for key, erased in self._open.items() if erased in lost]:
+            del self._open[key]
+            self._delete(key)
+        return lost
 
     def hold_or_release(self, name):
         simulation = self.simulation
@@ -65,21 +77,41 @@ class NightlyErasures(Subject):
         self.held, self._held_since, self._held_chunks = name, simulation.now, set()
         self.ever_held.add(name)
 
-    def compare(self):
+    def close_finished(self):
+        """Check and delete the Erasures whose records the archive has destroyed."""
         simulation = self.simulation
         for key in list(self._open):
             (part,) = simulation.get_status(key)["archives"]
             date = part.get("unreadableFrom")
             if part.get("destroyed"):
-                del self._open[key]
+                simulation.run(self._check_removal(*self._open.pop(key)))
                 self._delete(key)
             elif date and datetime.fromisoformat(date).timestamp() + DAY < simulation.now:
                 simulation.violate("erased records are unreadable by the date that the Erasure states", part)
+
+    def compare(self):
+        simulation = self.simulation
+        self.close_finished()
         self._last_held = simulation.now if self.held else self._last_held
         if simulation.archive.rewritten and not simulation.archive.is_locked:
             simulation.run(self._check_replaced_packs())
         if self.held:
             simulation.run(self._check_held_chunks())
+
+    async def _check_removal(self, name, customer):
+        """Read the chunks as they are stored, without the filter that hides erased keys from readers."""
+        simulation = self.simulation
+        repository = await simulation.archive.open()
+        async for _, chunk in repository.catalog.stored_chunks(simulation.kafka.topics[name].id):
+            try:
+                records = parse_batches(await repository.read_stored(chunk))
+            except DamagedArchiveError:
+                if not simulation.losses.is_named_in(chunk.pack.name):
+                    raise
+                continue
+            if any(record.key == customer and record.value is not None for record in records):
+                details = f"{chunk.pack.name} has {customer} of {name}"
+                simulation.violate("records that an Erasure calls destroyed are in no chunk", details)
 
     async def _check_held_chunks(self):
         simulation, catalog = self.simulation, self.simulation.archive.repository.catalog

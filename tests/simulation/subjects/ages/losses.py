@@ -22,18 +22,18 @@ class LostObjects(Subject):
     def prepare(self):
         self.names, self.ranges = set(), defaultdict(list)
         self._unnoticed = defaultdict(list)
-        self._has_lost_any, self._requests = False, itertools.count(1)
+        self.has_lost_any, self._requests = False, itertools.count(1)
         self._slow_pack, self._is_verifying, self._faster = None, False, asyncio.Event()
         self.simulation.archive.before_request.append(self._delay_verification)
 
-    def lose_pack(self, chance):
-        """Lose one of the packs that have the users' records."""
+    def lose_pack(self, chance, is_wanted=lambda place, first, end: True):
+        """Lose one of the packs that have the users' records, in a chunk that ``is_wanted``."""
         packs = self.simulation.run(self._list_packs())
-        if names := sorted(packs):
+        if names := sorted(name for name, chunks in packs.items() if any(is_wanted(*chunk) for chunk in chunks)):
             name = chance.choice(names)
             self.simulation.archive.bucket.lose(name)
             self.names.add(name)
-            self._has_lost_any = True
+            self.has_lost_any = True
             for place, first, end in packs[name]:
                 self.ranges[place].append((first, end))
                 self._unnoticed[place].append((first, end))
@@ -46,7 +46,7 @@ class LostObjects(Subject):
         bucket = self.simulation.archive.bucket
         if names := [name for name in bucket.objects if name.startswith("summaries/")]:
             bucket.lose(chance.choice(names))
-            self._has_lost_any = True
+            self.has_lost_any = True
 
     def verify(self, slow_at=None):
         """A slow verification stands still at the ``slow_at`` pack (0 or -1) until `let_verification_end`."""
@@ -86,7 +86,7 @@ class LostObjects(Subject):
         if not simulation.archive.wait_until(self._has_result, 60):
             simulation.violate("a verification ends", simulation.get_status(ARCHIVE).get("verification"))
         verified = simulation.get_condition(ARCHIVE, "Verified")
-        if verified["status"] != "True" and not self._has_lost_any:
+        if verified["status"] != "True" and not self.has_lost_any:
             simulation.violate("an archive that nobody has damaged is sound", verified)
 
     def _has_result(self):

@@ -15,7 +15,7 @@ from tests.simulation.subjects.replays.workers import ENDED
 _INCOMPLETE = 3
 
 
-def _read_entry(entry):
+def read_entry(entry):
     """A line of ``archive read --json``, as `read_content` gives a record."""
     value = None if entry["value"] is None else entry["value"].encode()
     headers = tuple((one["name"].encode(), str(one["value"]).encode()) for one in entry["headers"])
@@ -43,7 +43,7 @@ class AgedReplays(Subject):
                 self._incomplete.add(name)
             for partition in simulation.kafka.topics[name].partitions:
                 own = [entry for entry in entries if entry["partition"] == partition.index]
-                contents = map(_read_entry, self._read_around_losses(partition) if is_damaged else own)
+                contents = map(read_entry, self._read_around_losses(partition) if is_damaged else own)
                 copied = self._compare_partition("archive read", partition.place, contents, is_told=result.exit_code)
                 held.update(copied if name == simulation.erasures.held else ())
         self._held = held

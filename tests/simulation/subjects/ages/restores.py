@@ -1,18 +1,26 @@
 """A rehearsal: the operator and its workers restore an offered point into another Kafka, whose disk fills up."""
 
+import asyncio
 import itertools
 import re
+from unittest.mock import patch
 
 from sluice.api.objects import Key
 from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, GROUP
+from tests.simulation.subjects.ages.clocks import POD_COMMAND
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, GROUP, HOUR
 from tests.simulation.subjects.archives.model import read_content
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
 
 _MOST_SECONDS = 180
 _OLDER = re.compile(r'allowOlderThan: "(.+?)"')
+_INEXACT = "exact copy of the compacted"
+_OFFSETS_MINUTES = 600
+_IDLE_SECONDS = 6 * HOUR + 60
+"""Twice this time is longer than `_OFFSETS_MINUTES`."""
+_NOTICE_SECONDS = 70
 _SMALL_DISK = 2000
 _OWN_BYTES = 20_000
 """Room for the record that a restore keeps of itself."""
@@ -22,13 +30,15 @@ class AgedRestores(Subject):
     name = "restores"
 
     def prepare(self):
-        self._numbers = itertools.count(1)
+        self._numbers, self._may_read, self._is_worker_waiting = itertools.count(1), asyncio.Event(), False
+        self._may_read.set()
+        self.simulation.archive.before_request.append(self._delay_worker)
 
-    def rehearse(self, age, *, has_small_disk):
+    def rehearse(self, age, *, has_small_disk, obstacle="", chance=None):
         """Restore the point at this share of the way from the newest to the oldest, just after their comparison.
 
         The disk is three times as large as the most that the archived Kafka has needed. A small one gets that size
-        once the restore is refused.
+        once the restore is refused. An ``obstacle`` arises after the plan is made, before the workers read anything.
         """
         simulation = self.simulation
         offered = [one for one in simulation.points.offered if not one.is_misdated]
@@ -42,6 +52,8 @@ class AgedRestores(Subject):
         restore = {"archive": {"name": ARCHIVE.name}, "time": simulation.write_date(second)}
         changes = {"external": {"bootstrapServers": [address]}, "restoreFrom": restore}
         simulation.apply(*key, merge_patch(simulation.cluster.spec, changes))
+        if obstacle:
+            self._obstruct(key, kafka, point, obstacle, chance)
         if not simulation.archive.wait_until(lambda: self._attend(key, kafka), _MOST_SECONDS):
             simulation.violate("a restore ends, with the consents that it names", simulation.get_condition(key))
         elif kafka.brokers[0].fenced:
@@ -52,6 +64,46 @@ class AgedRestores(Subject):
         del simulation.manifests[key]
         simulation.archive.wait_until(lambda: simulation.get(key) is None, 30)
         simulation.kafkas.remove(kafka)
+
+    def _obstruct(self, key, kafka, point, obstacle, chance):
+        simulation, self._is_worker_waiting = self.simulation, False
+        self._may_read.clear()
+        simulation.archive.wait_until(lambda: self._attend(key, kafka) or self._is_worker_waiting, _MOST_SECONDS)
+        if obstacle == "a lost pack":
+            ends = {place: end for place, (_, end) in point.spans.items() if place[0] == CUSTOMERS}
+            simulation.losses.lose_pack(chance, lambda place, first, end: first < ends.get(place, 0) <= end)
+            simulation.losses.verify()
+        elif self._is_worker_waiting:
+            self._fail_workers(key, kafka, chance)
+        self._may_read.set()
+
+    def _fail_workers(self, key, kafka, chance):
+        """They fail during an outage, and the user replaces them only after Kafka's retention of offsets."""
+        simulation = self.simulation
+        jobs = simulation.kubernetes.peek_all("Job", key.namespace)
+        (job,) = (one for one in jobs if one["metadata"]["name"].startswith(key.name))
+
+        def list_secrets():
+            names = (one["metadata"]["name"] for one in simulation.kubernetes.peek_all("Secret", key.namespace))
+            return [name for name in names if name.startswith(key.name) and name.endswith("-archive")]
+
+        (secret,) = list_secrets()
+        with patch.object(chance.choice((kafka, simulation.archive.bucket)), "unreachable", new=True):
+            simulation.workers.controller.fail(job)
+            if not simulation.archive.wait_until(lambda: not list_secrets(), _NOTICE_SECONDS, 2):
+                simulation.violate("failed workers lose the root key", f"{secret}: {simulation.get_condition(key)}")
+        kafka.static_config["offsets.retention.minutes"] = str(_OFFSETS_MINUTES)
+        for _ in range(2):
+            simulation.days.pass_time(_IDLE_SECONDS)
+            simulation.wait(5)
+        if "offsets expired" in (message := simulation.get_status(key)["restore"]["message"]):
+            simulation.violate("a restore keeps its positions", message)
+        simulation.delete(Key("Job", key.namespace, job["metadata"]["name"]))
+
+    async def _delay_worker(self, *_):
+        if "--archive" in POD_COMMAND.get():
+            self._is_worker_waiting = True
+            await self._may_read.wait()
 
     def _size_disk(self):
         if CUSTOMERS in self.simulation.erasures.ever_held:
@@ -81,6 +133,7 @@ class AgedRestores(Subject):
             name for name in consents if name.startswith("packs/") and not simulation.losses.is_named_in(name)
         ]:
             simulation.violate("a restore calls only lost objects damaged", sound)
+        is_exact = not any(_INEXACT in warning for warning in status.get("warnings", ()))
         for place in point.spans.keys() & simulation.traffic.list_places():
             read = simulation.points.copies[point.commit][place]
             if read.holes and not consents:
@@ -89,10 +142,21 @@ class AgedRestores(Subject):
             appends = [one for one in kafka.journal if (one.kind, one.subject) == ("append", place)]
             kept = [record for one in appends for record in one.records]
             copied = simulation.traffic.identify("a restore", place, map(read_content, kept))
-            simulation.points.compare_partition("a restore", point, place, read._replace(records=copied))
+            simulation.points.compare_partition(
+                "a restore", point, place, read._replace(records=copied, is_exact=read.is_exact and is_exact)
+            )
             self._check_group(kafka, point, place, copied, kept)
             if place[0] == CUSTOMERS:
                 self._check_size(point, place, copied)
+                if is_exact and not consents:
+                    self._check_exactness(point, place, copied)
+
+    def _check_exactness(self, point, place, copied):
+        """A lost pack is no excuse here, because the restore hasn't mentioned it."""
+        traffic, (start, end) = self.simulation.traffic, point.spans[place]
+        had = [one for one in traffic.list_written(*place, point.time) if start <= one.record.offset < end]
+        if wrong := traffic.find_wrong_key(had, copied):
+            self.simulation.violate("a restore ends each key as Kafka did, or warns", f"{place} {wrong}")
 
     def _check_group(self, kafka, point, place, copied, kept):
         if (before := point.group_offsets.get(place)) is None:
