@@ -41,7 +41,8 @@ class VaultBackups(Subject):
                 one.reason == _ROTATED for one in simulation.find_notices(ARCHIVE, since)
             )
 
-        if lost and not archive.wait_until(is_announced, _NOTICE_SECONDS):
+        # The manual: a hold postpones the destruction, and with it the version that the destruction needs.
+        if lost and not simulation.erasures.held and not archive.wait_until(is_announced, _NOTICE_SECONDS):
             details = (
                 f"Vault has versions {sorted(versions)}, and the status {simulation.get_status(ARCHIVE)['transitKey']}"
             )

@@ -83,6 +83,8 @@ class LostObjects(Subject):
             return
         self._slow_pack, self._is_verifying = None, False
         self._faster.set()
+        if self.has_lost_any:
+            simulation.rewrites.heal()  # the verification's Job has to write too, to record the damage
         if not simulation.archive.wait_until(self._has_result, 60):
             simulation.violate("a verification ends", simulation.get_status(ARCHIVE).get("verification"))
         verified = simulation.get_condition(ARCHIVE, "Verified")

@@ -25,6 +25,9 @@ class IncompleteCopies(Subject):
     def take(self):
         self._copies.append((self.simulation.now, dict(self.simulation.archive.bucket.objects)))
 
+    def catch_up(self):
+        self._copies = []
+
     def fall_back(self):
         """Replace the bucket with a replica that has received only the writer's objects since an earlier Erasure.
 

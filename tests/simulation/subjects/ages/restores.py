@@ -142,9 +142,8 @@ class AgedRestores(Subject):
             appends = [one for one in kafka.journal if (one.kind, one.subject) == ("append", place)]
             kept = [record for one in appends for record in one.records]
             copied = simulation.traffic.identify("a restore", place, map(read_content, kept))
-            simulation.points.compare_partition(
-                "a restore", point, place, read._replace(records=copied, is_exact=read.is_exact and is_exact)
-            )
+            copy = read._replace(records=copied, is_exact=read.is_exact and (is_exact or place[0] != CUSTOMERS))
+            simulation.points.compare_partition("a restore", point, place, copy)
             self._check_group(kafka, point, place, copied, kept)
             if place[0] == CUSTOMERS:
                 self._check_size(point, place, copied)

@@ -26,6 +26,7 @@ class ShortLivedTopics(Subject):
         simulation.kafka.static_config["transaction.max.timeout.ms"] = str(_TIMEOUT_MS)
         simulation.kafka.create_topic(name, 1, {})
         self._select_during_transactions(name)
+        simulation.replicas.catch_up()  # a replica without the new topic's keys would be a damaged archive
         simulation.days.pass_time(60)
         simulation.edit(ARCHIVE, {"topics": {"names": list(simulation.traffic.names)}, "lateAfter": None})
         simulation.kafka.delete_topic(name)
