@@ -43,7 +43,7 @@ SAMPLE_SECONDS: Final = 300.0
 _RETRY_SECONDS: Final = 60.0
 _NEW_SECONDS: Final = 60.0
 _NEW_RETRY_SECONDS: Final = 5.0
-"""How long the leaders of new partitions may take to serve them, and the interval between samples until they do."""
+"""The time that the leaders of new partitions may need to serve them, and the interval between samples until then."""
 _LEADER_NOT_READY: Final = ("UNKNOWN_TOPIC_OR_PARTITION", "LEADER_NOT_AVAILABLE", "NOT_LEADER_FOR_PARTITION")
 _SETTINGS_SECONDS: Final = 900.0
 _PARTITIONS: Final = 16

@@ -77,7 +77,7 @@ def describe_targets(spec: ReplayJobSpec) -> str:
 
 
 def describe_written_targets(spec: ReplayJobSpec) -> str:
-    """Where a replay's records went. A Redrive sends each record to one of its targets, and some may receive none."""
+    """The topics that a replay has written to. A Redrive sends each record to one target, so some may receive none."""
     targets = join_alternatives(spec.targets) if spec.mode is Mode.REDRIVE else join_some(spec.targets)
     return targets + replay_target.describe_target_cluster(spec)
 
