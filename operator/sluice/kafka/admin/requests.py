@@ -236,7 +236,7 @@ class RequestChannel:
     async def refresh_brokers(self) -> None:
         """Learn addresses of brokers that joined since the last metadata response."""
         manager = await self._connected()
-        await self._await(manager, manager.cluster.refresh_metadata, "metadata")
+        await self._call_unthrottled(manager, partial(_refresh_metadata, manager), "metadata", again=True)
 
     async def coordinators(self, keys: Sequence[str], kind: CoordinatorType = CoordinatorType.GROUP) -> dict[str, int]:
         """Broker that coordinates each group or transactional id. Remembered until `forget_coordinators`."""
@@ -436,6 +436,14 @@ async def _deliver(manager: ConnectionManager, request: ApiMessage | RawRequest,
                 raise ThrottledError if throttled else _NotSentError(error) from error
         else:
             return await manager.send(request, node_id=target)
+
+
+async def _refresh_metadata(manager: ConnectionManager) -> None:
+    """Update the manager's metadata. Runs in the manager's thread, and raises like `_deliver`."""
+    try:
+        await manager.cluster.refresh_metadata()
+    except client_errors.NodeNotReadyError:  # the library also raises this if the brokers only throttle us
+        manager.cluster.update_metadata(await _deliver(manager, manager.cluster.metadata_request(), None))
 
 
 def _another(manager: ConnectionManager, tried: Collection[int | None]) -> int | None:
