@@ -12,6 +12,7 @@ from kafka import errors as client_errors
 from kafka.future import Future
 from kafka.protocol.broker_version_data import BrokerVersionData
 from kafka.protocol.consumer import FetchRequest
+from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.producer import ProduceRequest
 
 from sluice.browse import route
@@ -224,6 +225,12 @@ class _Manager:
 
     async def refresh_metadata(self):
         await self.get_connection(self.least_loaded_node())
+
+    def metadata_request(self):
+        return MetadataRequest(topics=MetadataRequest.NO_TOPICS)
+
+    def update_metadata(self, _response):
+        """Nothing is cached: `brokers` always returns those that serve."""
 
     def least_loaded_node(self):
         return next((broker.id for broker in self._session.kafka.list_serving()), None)

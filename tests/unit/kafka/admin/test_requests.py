@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any, Final
 
 import pytest
-from kafka.errors import KafkaConnectionError
+from kafka.errors import KafkaConnectionError, NodeNotReadyError
 from kafka.protocol.admin import CreateTopicsResponse, ListPartitionReassignmentsResponse
 from kafka.protocol.metadata import MetadataRequest
 
@@ -26,8 +26,19 @@ class Manager:
     def __init__(self, *dead: int, throttled: Collection[int] = ()) -> None:
         self.asked: list[int] = []
         self.throttled = set(throttled)
-        self.cluster = SimpleNamespace(brokers=lambda: [SimpleNamespace(node_id=node) for node in range(3)])
+        self.metadata_from: list[int] = []
+        self.cluster = SimpleNamespace(
+            brokers=lambda: [SimpleNamespace(node_id=node) for node in range(3)],
+            refresh_metadata=self._refresh_metadata,
+            metadata_request=lambda: REQUEST,
+            update_metadata=self.metadata_from.append,
+        )
         self._dead = dead
+
+    async def _refresh_metadata(self) -> None:
+        if 0 in self._dead or 0 in self.throttled:
+            raise NodeNotReadyError("metadata")
+        self.metadata_from.append(0)
 
     def least_loaded_node(self) -> int:
         return 0
@@ -112,6 +123,20 @@ async def test_throttling_that_lasts_is_told_as_that_and_breaks_no_connection(mo
     with pytest.raises(KafkaUnreachableError, match=r"topics: .* is throttled by a quota, .*increase the quota"):
         await channel.read(REQUEST, "topics")
     assert not channel.closed
+
+
+async def test_a_refresh_of_the_metadata_waits_while_all_brokers_throttle(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(requests, "_RECHECK_SECONDS", 0.0)
+    channel = Throttled(lambda looks: looks == 10)
+    await channel.refresh_brokers()
+    assert (channel.looks, channel._manager.metadata_from) == (10, [0])
+
+
+async def test_the_metadata_comes_from_another_broker_while_one_throttles() -> None:
+    channel = Throttled(lambda _: False)
+    channel._manager.throttled = {0}
+    await channel.refresh_brokers()
+    assert channel._manager.metadata_from == [1]
 
 
 class Elected(RequestChannel):
