@@ -66,7 +66,8 @@ class OfferedPoints(Subject):
         oldest = datetime.fromisoformat(listed[0]["time"]).timestamp()
         said = simulation.get_condition(ARCHIVE, "ExpiredOnTime")
         is_excused = simulation.clocks.ahead_since and said["status"] == "False"
-        if oldest < simulation.now - KEEP - _EXPIRY_SLACK and not is_excused:
+        postponed = sum(DAY for time in simulation.restores.postponed_expiries if time > oldest + KEEP)
+        if oldest < simulation.now - KEEP - _EXPIRY_SLACK - postponed and not is_excused:
             simulation.violate("what is older than keep expires", f"the point of {listed[0]['time']} stays: {said}")
         try:
             simulation.run(self._compare_all(listed))

@@ -3,18 +3,26 @@
 import asyncio
 import itertools
 import re
+from contextlib import suppress
+from datetime import datetime
 from unittest.mock import patch
 
 from sluice.api.objects import Key
 from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject
 from tests.simulation.subjects.ages.clocks import POD_COMMAND
-from tests.simulation.subjects.ages.traffic import CUSTOMERS, GROUP, HOUR
+from tests.simulation.subjects.ages.traffic import CUSTOMERS, DAY, GROUP, HOUR
 from tests.simulation.subjects.archives.model import read_content
 from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
 
+with suppress(ImportError):  # other themes also run on release 0.3.0, which lacks it
+    from sluice.engine.archive.older_restore_points import find_commits_for_points
+
+_SLOW_EXPIRY, _SILENT_BROKER = "a slow expiry", "a silent broker"
 _MOST_SECONDS = 180
+_BEFORE_EXPIRY_SECONDS = 15
+"""After a jump, the operator needs two passes, ten seconds apart, to report a new restore point."""
 _OLDER = re.compile(r'allowOlderThan: "(.+?)"')
 _INEXACT = "exact copy of the compacted"
 _OFFSETS_MINUTES = 600
@@ -22,41 +30,57 @@ _IDLE_SECONDS = 6 * HOUR + 60
 """Twice this time is longer than `_OFFSETS_MINUTES`."""
 _NOTICE_SECONDS = 70
 _SMALL_DISK = 2000
+_SIZE_MARGIN = 1.5
 _OWN_BYTES = 20_000
 """Room for the record that a restore keeps of itself."""
 
 
+def _has_full_disk(kafka):
+    return any(broker.fenced for broker in kafka.brokers.values())
+
+
 class AgedRestores(Subject):
+    """``postponed_expiries`` has the times of the daily expiries that had to leave everything to a restore."""
+
     name = "restores"
 
     def prepare(self):
         self._numbers, self._may_read, self._is_worker_waiting = itertools.count(1), asyncio.Event(), False
         self._may_read.set()
+        self.postponed_expiries, self._may_expire, self._is_expiry_waiting = [], asyncio.Event(), False
         self.simulation.archive.before_request.append(self._delay_worker)
 
     def rehearse(self, age, *, has_small_disk, obstacle="", chance=None):
         """Restore the point at this share of the way from the newest to the oldest, just after their comparison.
 
         The disk is three times as large as the most that the archived Kafka has needed. A small one gets that size
-        once the restore is refused. An ``obstacle`` arises after the plan is made, before the workers read anything.
+        once the restore is refused. A slow expiry and a silent broker are an ``obstacle`` from the start. The others
+        arise after the plan is made, before the workers read anything.
         """
         simulation = self.simulation
+        if obstacle == _SLOW_EXPIRY and simulation.erasures.held:
+            obstacle = ""  # the wait would double this day, and `NightlyErasures` knows the end of a hold only by days
+        elif obstacle == _SLOW_EXPIRY:
+            self._stall_next_expiry()
+            age = 1  # the point that is about to expire
         offered = [one for one in simulation.points.offered if not one.is_misdated]
         key = Key("MessagingCluster", CLUSTER.namespace, f"rehearsal-{next(self._numbers)}")
         address, second = f"{key.name}.example:9092", int(offered[round((1 - age) * (len(offered) - 1))].time)
         point = [one for one in offered if int(one.time) == second][-1]
-        kafka = simulation.add_kafka(address, brokers=1)
+        kafka = simulation.add_kafka(address, brokers=2 if obstacle == _SILENT_BROKER else 1)
         kafka.authorizer, kafka.super_users = True, simulation.kafka.super_users
         kafka.set_password("sluice", "secret")
         kafka.limit_disks(_SMALL_DISK if has_small_disk else self._size_disk())
         restore = {"archive": {"name": ARCHIVE.name}, "time": simulation.write_date(second)}
         changes = {"external": {"bootstrapServers": [address]}, "restoreFrom": restore}
         simulation.apply(*key, merge_patch(simulation.cluster.spec, changes))
-        if obstacle:
+        if obstacle == _SILENT_BROKER:
+            self._silence_broker(key, kafka)
+        elif obstacle:
             self._obstruct(key, kafka, point, obstacle, chance)
         if not simulation.archive.wait_until(lambda: self._attend(key, kafka), _MOST_SECONDS):
             simulation.violate("a restore ends, with the consents that it names", simulation.get_condition(key))
-        elif kafka.brokers[0].fenced:
+        elif _has_full_disk(kafka):
             simulation.violate("a restore fills no disk", f"{kafka.brokers[0].disk_bytes} bytes are full")
         else:
             self._compare(key, kafka, point)
@@ -73,9 +97,66 @@ class AgedRestores(Subject):
             ends = {place: end for place, (_, end) in point.spans.items() if place[0] == CUSTOMERS}
             simulation.losses.lose_pack(chance, lambda place, first, end: first < ends.get(place, 0) <= end)
             simulation.losses.verify()
+        elif obstacle == _SLOW_EXPIRY:
+            self._finish_expiry(key, point)
         elif self._is_worker_waiting:
             self._fail_workers(key, kafka, chance)
         self._may_read.set()
+
+    def _stall_next_expiry(self):
+        """Go to the next daily expiry, which stands still while it reads old commits, and compare the points again."""
+        simulation, last = self.simulation, self._get_last_expiry()
+
+        async def read_slowly(*arguments):
+            commits = await find_commits_for_points(*arguments)
+            self._is_expiry_waiting = True
+            await self._may_expire.wait()
+            return commits
+
+        for share in (0.5, 1):  # one jump could be longer than Kafka keeps a tombstone
+            simulation.days.pass_time(share * max(0, last + DAY - _BEFORE_EXPIRY_SECONDS - simulation.now))
+        self._may_expire.clear()
+        with patch("sluice.engine.archive.expiry.find_commits_for_points", read_slowly):
+            self._await_expiry(lambda: self._is_expiry_waiting or self._get_last_expiry() != last)
+        simulation.wait(1)  # an expiry that didn't get that far, as after a wrong clock, finishes its pass
+        simulation.archive.open_anew()
+        simulation.points.compare()
+
+    def _finish_expiry(self, key, point):
+        """The restore has begun, and its workers have yet to read."""
+        simulation, last = self.simulation, self._get_last_expiry()
+        simulation.wait(1)  # the operator's watch delivers the status of the restore
+        self._may_expire.set()
+        if not self._is_expiry_waiting:
+            return
+        self._is_expiry_waiting = False
+        self._await_expiry(lambda: self._get_last_expiry() != last)
+        self.postponed_expiries.append(simulation.now)
+        _, listed = simulation.archive.read("--points")
+        if all(entry["commit"] != point.commit for entry in listed):
+            details = f"the point in commit {point.commit} is gone: {simulation.get_status(key).get('restore')}"
+            simulation.violate("nothing expires during a restore", details)
+
+    def _get_last_expiry(self):
+        return datetime.fromisoformat(self.simulation.get_status(ARCHIVE)["retention"]["checkedAt"]).timestamp()
+
+    def _await_expiry(self, is_done):
+        if not self.simulation.archive.wait_until(is_done, _MOST_SECONDS):
+            self.simulation.violate("the expiry runs every day", self.simulation.get_status(ARCHIVE))
+
+    def _silence_broker(self, key, kafka):
+        """One of two brokers loses each connection that asks for its disk, until the user has enlarged the disks."""
+        usual = kafka.before_request
+
+        def lose_connection(call):
+            usual(call)
+            if (call.api, call.node) == ("DescribeLogDirs", 1):
+                raise ConnectionResetError("the connection was lost")
+
+        with patch.object(kafka, "before_request", lose_connection):
+            self.simulation.archive.wait_until(
+                lambda: self._attend(key, kafka) or kafka.brokers[0].disk_bytes != _SMALL_DISK, _MOST_SECONDS
+            )
 
     def _fail_workers(self, key, kafka, chance):
         """They fail during an outage, and the user replaces them only after Kafka's retention of offsets."""
@@ -119,10 +200,10 @@ class AgedRestores(Subject):
         elif missing := set(status.get("missing", ())) - set(spec.get("allowMissing", ())):
             simulation.edit(key, {"restoreFrom": {"allowMissing": [*spec.get("allowMissing", ()), *sorted(missing)]}})
         elif "disk" in message and kafka.brokers[0].disk_bytes == _SMALL_DISK:
-            if status["phase"] != "Pending" or kafka.count_used_bytes(0):
+            if status["phase"] != "Pending" or any(map(kafka.count_used_bytes, kafka.brokers)):
                 simulation.violate("what can't fit is refused before anything is written", message)
             kafka.limit_disks(self._size_disk())
-        return status.get("phase") == "Completed" or kafka.brokers[0].fenced
+        return status.get("phase") == "Completed" or _has_full_disk(kafka)
 
     def _compare(self, key, kafka, point):
         simulation, status = self.simulation, self.simulation.get_status(key)["restore"]
@@ -134,6 +215,7 @@ class AgedRestores(Subject):
         ]:
             simulation.violate("a restore calls only lost objects damaged", sound)
         is_exact = not any(_INEXACT in warning for warning in status.get("warnings", ()))
+        self._check_planned_size(kafka, status)
         for place in point.spans.keys() & simulation.traffic.list_places():
             read = simulation.points.copies[point.commit][place]
             if read.holes and not consents:
@@ -149,6 +231,23 @@ class AgedRestores(Subject):
                 self._check_size(point, place, copied)
                 if is_exact and not consents:
                     self._check_exactness(point, place, copied)
+
+    def _check_planned_size(self, kafka, status):
+        """A topic that comes back without compaction, as under a hold, gets all its updates, whatever Kafka had left.
+
+        Only values count, so the check doesn't depend on how workers form batches. The plan may be somewhat too low,
+        because the archive counts bytes only for long runs of offsets, and a later copy replaces a part of a run.
+        """
+        if "compact" in kafka.topics[CUSTOMERS].setting("cleanup.policy"):
+            return
+        if any(ranges for (name, _), ranges in self.simulation.losses.ranges.items() if name == CUSTOMERS):
+            return  # if the loss is noticed after the plan is made, an older and larger copy stands in
+        appends = [one for one in kafka.journal if one.kind == "append" and one.subject[0] == CUSTOMERS]
+        size = sum(len(record.value or b"") for one in appends for record in one.records)
+        for planned in status["largestTopics"]:
+            if planned["name"] == CUSTOMERS and size > _SIZE_MARGIN * planned["bytes"] and not planned.get("estimated"):
+                promise = "a topic has about its planned size, unless that is called an estimate"
+                self.simulation.violate(promise, f"the plan has {planned}, and the values alone take {size} bytes")
 
     def _check_exactness(self, point, place, copied):
         """A lost pack is no excuse here, because the restore hasn't mentioned it."""
