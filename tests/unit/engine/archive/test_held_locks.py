@@ -182,3 +182,26 @@ async def test_expiry_does_not_end_inside_a_summary_that_stands_in_for_a_lost_co
     catalog = (await world.context.archives.open(world.resource(ARCHIVE))).catalog
     assert catalog.amendments.expiry.first_commit > 64
     assert (await catalog.extents(orders))[0].covered == [(0, 64)]
+
+
+async def test_an_amendment_is_locked_whose_number_was_locked_before_the_bucket_was_put_back():
+    world = await start_archive(keep_days=2, **LOCKED)
+    orders = world.writer.add_topic("orders")
+    world.writer.append(orders, 0, [b"a record"])
+    await commit(world)
+    objects, name = world.bucket().objects, f"amendments/{2:020}"
+    copy = dict(objects)
+    await world.writer.erase(orders, b"lost key")
+    world.now += timedelta(minutes=6)
+    await world.settle(ARCHIVE)
+    extended = find_first_end(world, [name])
+    objects.clear()
+    objects.update(copy)
+    world.restart()
+    await world.settle(ARCHIVE)
+    assert name not in objects
+
+    world.now += DAY  # the first expiry adds an amendment
+    await world.settle(ARCHIVE)
+
+    assert find_first_end(world, [name]) >= extended
