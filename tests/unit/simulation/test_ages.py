@@ -27,11 +27,18 @@ def test_the_oldest_point_comes_back_after_nights_with_erasures_a_lost_pack_and_
 
 def test_a_restore_outlasts_failed_workers_after_the_bucket_has_lost_an_erasure_and_a_rotation():
     with story("ages", 6) as simulation:
-        simulation.days.live(traffic=1, erase=CUSTOMERS, chore="rotation")
+        simulation.days.live(traffic=1, erase=CUSTOMERS, chore="interrupted rotation")
         simulation.days.live(traffic=2, fault="restore from a backup")
         simulation.days.live(traffic=3, fault="pause", rehearsal="restore with failed workers")
         rotations = [one for one in simulation.find_notices(ARCHIVE) if one.reason == "RootKeyRotated"]
         assert (simulation.archive.uses_vault, len(rotations), len(simulation.erasures.hidden)) == (False, 2, 1)
+
+
+def test_last_midnights_backup_of_vault_opens_the_archive_after_a_leaked_key_and_an_erasure():
+    with story("ages", 1) as simulation:
+        simulation.days.live(traffic=1)
+        simulation.days.live(traffic=2, chore="leaked key")
+        assert [list(versions) for versions in simulation.archive.vault.versions.values()] == [[3]]
 
 
 def test_the_comparison_notices_an_expiry_that_takes_records_which_a_point_needs():

@@ -10,7 +10,8 @@
 ``erasures.py``    Erasures and holds, and what they cost in the bucket
 ``rewrites.py``    Jobs that are stuck for days, and the deletion of expired objects
 ``backups.py``     nightly backups of Vault, and a Vault that is restored
-``root_keys.py``   rotations of a root key in a Secret
+``leaks.py``       a leaked key and an Erasure on the same day, and the backup of Vault after that day
+``root_keys.py``   rotations of a root key in a Secret, also by an operator that dies
 ``replicas.py``    a replica of the bucket that is behind, and a bucket with only its locked objects
 ``losses.py``      lost objects, and verifications
 ``visitors.py``    a topic that is selected during long transactions, deleted, and then held
@@ -23,6 +24,7 @@ from tests.simulation.subjects.ages.backups import VaultBackups
 from tests.simulation.subjects.ages.clocks import KnownPods, WrongClocks
 from tests.simulation.subjects.ages.days import DAYS, Days
 from tests.simulation.subjects.ages.erasures import NightlyErasures
+from tests.simulation.subjects.ages.leaks import LeakedKeys
 from tests.simulation.subjects.ages.losses import LostObjects
 from tests.simulation.subjects.ages.points import OfferedPoints
 from tests.simulation.subjects.ages.replays import AgedReplays
@@ -45,6 +47,7 @@ AGES = (
     NightlyErasures,
     IncompleteCopies,
     LostObjects,
+    LeakedKeys,
     ShortLivedTopics,
     OfferedPoints,
     AgedReplays,

@@ -26,6 +26,7 @@ from tests.simulation.subjects.cluster import CLUSTER
 
 KEEP = 3 * DAY
 _VAULT = "https://vault.example:8200"
+_AUDIT = "sluice-replay-audit"
 _PAGE_SIZE = 50
 """A real page has 1,000 names, and a real day 8,640 commits."""
 _GROWING_FOLDERS = ("commits/", "packs/", "summaries/", "listings/")
@@ -136,6 +137,11 @@ class AgedArchive(Subject):
         except ArchiveKeyError as error:
             return error
         return None
+
+    def count_audited(self, *words):
+        """The number of entries in the audit log that contain all of these words."""
+        (audit,) = self.simulation.kafka.topics[_AUDIT].partitions
+        return sum(all(word.encode() in record.value for word in words) for record in audit.records())
 
     def open_anew(self):
         self.repository = self.simulation.run(self.open())

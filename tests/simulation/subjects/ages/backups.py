@@ -8,22 +8,23 @@ from tests.simulation.subject import Subject
 from tests.simulation.subjects.archives.storage import ARCHIVE
 
 _ROTATED = "RootKeyRotated"
-_AUDIT = "sluice-replay-audit"
 _NOTICE_SECONDS = 60
 
 
 class VaultBackups(Subject):
+    """``was_asked`` is whether a user has requested a rotation, or the replacement of a leaked key."""
+
     name = "backups"
 
     def prepare(self):
-        self._backups, self._requests, self._was_asked = [], itertools.count(1), False
+        self._backups, self._requests, self.was_asked = [], itertools.count(1), False
 
     def take(self):
         if self.simulation.archive.uses_vault:
             self._backups.append((self.simulation.now, copy.deepcopy(self.simulation.archive.vault.versions)))
 
     def rotate(self):
-        self._was_asked = True
+        self.was_asked = True
         self.simulation.annotate(ARCHIVE, {"sluice.dev/rotate": str(next(self._requests))})
 
     def restore(self):
@@ -48,6 +49,10 @@ class VaultBackups(Subject):
             )
             simulation.violate("a version that Vault has lost is added and announced before the next backup", details)
 
+    def check_last(self):
+        """Call it only if nothing has delayed Sluice since yesterday, and nobody has requested a rotation today."""
+        self._open_with(*self._backups[-1], "last midnight's backup of Vault opens the archive")
+
     def compare(self):
         """Open all keyrings with the oldest backup that no Event has outdated."""
         simulation = self.simulation
@@ -56,17 +61,19 @@ class VaultBackups(Subject):
         notices = [one for one in simulation.find_notices(ARCHIVE) if one.source == "event"]
         told = [one.time for one in notices if one.reason == _ROTATED]
         self._backups = [(taken, versions) for taken, versions in self._backups if taken > max(told, default=0)]
-        for taken, versions in self._backups[:1]:
-            if error := simulation.run(simulation.archive.try_keyrings(MemoryVault(versions=versions))):
-                promise = "a backup of Vault opens the archive until an Event tells of a rotation"
-                simulation.violate(promise, f"that of {simulation.write_date(taken)}: {error}")
+        if self._backups:
+            self._open_with(*self._backups[0], "a backup of Vault opens the archive until an Event tells of a rotation")
         rotations = max(max(versions) for versions in simulation.archive.vault.versions.values()) - 1
-        if rotations and not (self._was_asked or simulation.erasures.has_begun):
+        if rotations and not (self.was_asked or simulation.erasures.has_begun):
             simulation.violate("expiry doesn't rotate Vault's key", f"it has version {rotations + 1}")
-        (audit,) = simulation.kafka.topics[_AUDIT].partitions
-        entries = sum(_ROTATED.encode() in record.value for record in audit.records())
+        entries = simulation.archive.count_audited(_ROTATED)
         # The manual: an Event stands in for an entry that Kafka refuses, as it does one with a date in the future.
         entries += sum(one.reason == "NotRecorded" and "added version" in one.text for one in notices)
         if min(len(told), entries) < rotations:
             details = f"{rotations} rotations, {len(told)} Events and {entries} entries"
             simulation.violate("each rotation has an Event and an audit entry", details)
+
+    def _open_with(self, taken, versions, promise):
+        simulation = self.simulation
+        if error := simulation.run(simulation.archive.try_keyrings(MemoryVault(versions=versions))):
+            simulation.violate(promise, f"that of {simulation.write_date(taken)}: {error}")

@@ -15,6 +15,8 @@ _LONGER = 120
 """Seconds that each jump adds, so that what is daily is due on each day."""
 _POINT_SECONDS = 120
 """The manual: an Archive is ready with a restore point of the last two minutes."""
+_FATAL_WRITES = 16
+"""About twice the writes of a rotation, so that half of the operators die at its very end."""
 _POINT_METRIC = "sluice_archive_restore_point_timestamp_seconds"
 _FAULTS = (
     *[None] * 5,
@@ -36,7 +38,17 @@ _FAULTS = (
     "new operator",
     "new writer",
 )
-_CHORES = (*[None] * 7, "rotation", "hold", "hold", "verification", "slow verification", "rotation")
+_CHORES = (
+    *[None] * 5,
+    "leaked key",
+    "interrupted rotation",
+    "rotation",
+    "hold",
+    "hold",
+    "verification",
+    "slow verification",
+    "rotation",
+)
 _REHEARSALS = (
     *[None] * 8,
     "restore with failed workers",
@@ -128,9 +140,11 @@ class Days(Subject):
             end += length * (time - 0.002 <= start < end)
         return end
 
-    def pass_time(self, seconds):
-        """Jump, and let the writer and the operator catch up."""
+    def pass_time(self, seconds, chance=None):
+        """Jump, and let the writer and the operator catch up. With ``chance``, records arrive after the jump."""
         self._jump(seconds)
+        if chance:
+            self.simulation.traffic.produce(chance)
         self._await_point()
 
     def heal(self):
@@ -208,7 +222,7 @@ class Days(Subject):
             case "new operator":
                 simulation.start_operator()
             case "new writer":
-                for pod in [name for name in simulation.workers.controller.containers if "verify" not in name]:
+                for pod in list(simulation.workers.controller.containers):  # the pods of Jobs restart too
                     simulation.workers.controller.kill(pod)
 
     def _pause(self):
@@ -254,3 +268,7 @@ class Days(Subject):
                 simulation.wait(1)
             case "rotation":
                 simulation.rotations.rotate()
+            case "interrupted rotation" if not simulation.archive.uses_vault:
+                simulation.rotations.rotate(fatal_write=chance.randint(1, _FATAL_WRITES))
+            case "leaked key" if simulation.archive.uses_vault and self.count > 1:  # it needs the keys of a past day
+                simulation.leaks.replace_and_erase(chance)

@@ -22,8 +22,12 @@ class StuckRewrites(Subject):
         self._is_free.set()
         self.simulation.archive.before_request.append(self._delay_write)
 
+    @property
+    def is_stuck(self):
+        return not self._is_free.is_set()
+
     def get_stuck(self):
-        if self._is_free.is_set():
+        if not self.is_stuck:
             self._is_free.clear()
             self.stuck_until = self.simulation.now + _STUCK_DAYS * DAY
 
@@ -32,7 +36,7 @@ class StuckRewrites(Subject):
             self.heal()
 
     def heal(self):
-        if not self._is_free.is_set():
+        if self.is_stuck:
             self._is_free.set()
             self.stuck_until = self.simulation.now
             self.simulation.wait(2)
@@ -48,7 +52,7 @@ class StuckRewrites(Subject):
             if name.startswith("commits/") and name < first and (oldest.locked_until or 0) / 1000 < simulation.now
         }
         # Once a Job has ended, the deletion may still have to wait for the hour after an expiry.
-        freed = self.stuck_until if self._is_free.is_set() else 0
+        freed = 0 if self.is_stuck else self.stuck_until
         for name, since in self._expired_since.items():
             if simulation.now - max(since, freed) > _DELETION_SECONDS and said["status"] == "True":
                 details = f"{name} had expired by {simulation.write_date(since)}: {said}"
