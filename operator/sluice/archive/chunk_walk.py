@@ -108,7 +108,7 @@ class ChunkWalk:
             return await self._replace_chunks(commit)
         except DamagedArchiveError:
             if not self._passes_damage:
-                raise
+                return await self._replace_chunks(self._narrow_to_needed_days(commit))
         chunks: list[Chunk] = []
         for topic_id in sorted({chunk.place.topic_id for chunk in commit.chunks}):
             own = [chunk for chunk in commit.chunks if chunk.place.topic_id == topic_id]
@@ -117,6 +117,19 @@ class ChunkWalk:
             except DamagedArchiveError as error:
                 self._note_damage(commit.number, error, {chunk.place for chunk in own})
         return chunks
+
+    def _narrow_to_needed_days(self, commit: ArchiveCommit) -> ArchiveCommit:
+        """The commit without the chunks of listings that no partition needs. A listing covers one day of a topic.
+
+        The walk also visits a run's commits before the first wanted offset. Their listings may be older than ``keep``
+        and have no lock, so losing them must not block the records that are locked.
+        """
+        needed = {
+            chunk.key[:2]
+            for chunk in commit.chunks
+            if (cursor := self._cursors.get(chunk.place)) is not None and chunk.end > cursor.offset
+        }
+        return replace(commit, chunks=[chunk for chunk in commit.chunks if chunk.key[:2] in needed])
 
     def _note_damage(
         self, number: int, error: DamagedArchiveError, places: Container[PartitionId] | None = None

@@ -98,6 +98,16 @@ async def test_after_each_night_the_bucket_has_one_copy_and_one_listing_of_each_
         assert [row[1] for row in IndependentReader(objects, b"\1" * 32).read(world.orders, 0)] == CUSTOMERS[3:] * 6
 
 
+async def test_the_records_of_later_days_are_read_without_the_listing_of_an_earlier_day():
+    world = await archive_days(days=2)
+    await erase_overnight(world, b"ann")
+    world.bucket().lose(min((await read_amendments(world)).replaced, key=lambda one: one.key).listing)
+    repository, second_day = await open_archive(world), 2 * len(CUSTOMERS)
+    assert [one.value for one in await read_archived(repository, world.orders, 0, second_day)] == CUSTOMERS[1:] * 2
+    with pytest.raises(DamagedArchiveError, match="listings/"):
+        await read_archived(repository, world.orders, 0, second_day - 1)
+
+
 async def test_a_pack_stays_until_the_last_topic_in_it_was_written_again():
     world = await archive_days(shared=True)
     await erase_overnight(world, b"ann")
