@@ -249,11 +249,11 @@ class ArchiveSpec(Model):
     )
 
 
-class CommitMark(Model):
-    """One commit of an archive."""
+class ChainMark(Model):
+    """One commit or amendment of an archive."""
 
     number: int = Field(description="Its number.")
-    hash: str = Field(description="SHA-256 hash of the commit's object, which also covers all earlier commits.")
+    hash: str = Field(description="SHA-256 hash of its object, which also covers all earlier ones.")
 
 
 class HeldBackPartitions(Model):
@@ -353,9 +353,13 @@ class ArchiveStatus(Status):
     kafka_id: str | None = Field(
         default=None, description="Id of the Kafka cluster that this archive generation is written from."
     )
-    last_commit: CommitMark | None = Field(
+    last_commit: ChainMark | None = Field(
         default=None,
         description="The newest archive commit that Sluice has seen. Sluice reports damage if it disappears from the bucket.",
+    )
+    last_amendment: ChainMark | None = Field(
+        default=None,
+        description="The newest amendment that Sluice has seen. An amendment is an object that records a change such as an erased key. If it disappears from the bucket, Sluice publishes a warning Event and checks all erased keys and locks again.",
     )
     restore_point: Timestamp | None = Field(
         default=None,

@@ -150,12 +150,17 @@ class AmendmentLink(NamedTuple):
 
 
 class AmendmentChain:
-    """The operator's chain. ``amendments`` is its combined effect as of the last `refresh` or `append`."""
+    """The operator's chain, as of the last `refresh` or `append`.
+
+    Attributes:
+        amendments: its combined effect.
+        digest: the hash of its last link.
+    """
 
     def __init__(self, store: ObjectStore, archive_id: str, index_keys: Mapping[int, bytes]) -> None:
         self.objects = SealedObjects(store, archive_id, index_keys)
         self.amendments = Amendments()
-        self._digest = ""
+        self.digest = ""
 
     async def read(self, number: int) -> AmendmentLink:
         """One amendment, which must exist."""
@@ -170,11 +175,20 @@ class AmendmentChain:
             amendment = decode_amendment(document["amendment"], name)
             return AmendmentLink(amendment, require_type(str, document["previous"]), digest_of(data), earlier)
 
+    async def contains(self, number: int, digest: str) -> bool:
+        """Whether the link with this number has this hash. A link that can't be read doesn't count."""
+        if number >= self.amendments.count:
+            return (number, digest) == (self.amendments.count, self.digest)
+        try:
+            return number == 0 or (await self.read(number)).digest == digest
+        except DamagedArchiveError:  # readers no longer need it once a later link contains all earlier ones
+            return False
+
     async def refresh(self) -> Amendments:
         """Read the new amendments. This reads at most 64, since it can start at the last one that has ``earlier``."""
         head = await _fetch_head(self.objects, "amendments", self.amendments.count)
         last = head[0] if head else 0
-        total, digest = self.amendments, self._digest
+        total, digest = self.amendments, self.digest
         numbers = range(max(total.count + 1, last - last % FAN_OUT), last + 1)
         new = []
         for number, link in zip(numbers, await run_concurrently(*map(self.read, numbers)), strict=True):
@@ -205,7 +219,7 @@ class AmendmentChain:
             await self._append_to(total, total.expiry)
 
     async def _append_to(self, total: Amendments, amendment: Amendment) -> None:
-        document: dict[str, object] = {"previous": self._digest, "amendment": encode_amendment(amendment)}
+        document: dict[str, object] = {"previous": self.digest, "amendment": encode_amendment(amendment)}
         if (total.count + 1) % FAN_OUT == 0:
             earlier: tuple[Amendment, ...] = (*total.timelines, *total.erased, *total.replaced, total.expiry)
             document["earlier"] = [encode_amendment(each) for each in earlier]
@@ -214,7 +228,7 @@ class AmendmentChain:
 
     def _advance(self, total: Amendments, digest: str) -> None:
         if total.count > self.amendments.count:  # a concurrent task may already have read further
-            self.amendments, self._digest = total, digest
+            self.amendments, self.digest = total, digest
 
 
 def find_named_commit(amendments: Amendments) -> int:

@@ -49,7 +49,7 @@ async def remove_erased_records(
         days = {day: {uid for first, last, uid in spans if first <= day <= last} for day in closed}
         await _rewrite_days(repository, topic_id, {day: erasures for day, erasures in days.items() if erasures})
         progress(100 * (done + 1) // len(topic_ids))
-    return {"again": again}
+    return {"again": again, "lastAmendment": _mark_last_amendment(repository)}
 
 
 async def replace_leaked_keys(
@@ -63,7 +63,13 @@ async def replace_leaked_keys(
         await _rewrite_days(repository, topic_id, dict.fromkeys(days, ()))
         count += len(days)
         progress(100 * (done + 1) // len(arguments["topic_ids"]))
-    return {"days": count}
+    return {"days": count, "lastAmendment": _mark_last_amendment(repository)}
+
+
+def _mark_last_amendment(repository: ArchiveRepository) -> dict[str, Any]:
+    """The number and hash by which the operator checks that the bucket still contains the task's work."""
+    chain = repository.catalog.amendment_chain
+    return {"number": chain.amendments.count, "hash": chain.digest}
 
 
 async def _list_days(repository: ArchiveRepository, topic_id: str) -> list[str]:

@@ -41,7 +41,7 @@ async def test_after_an_erasure_nothing_in_the_locked_bucket_and_in_vault_opens_
     keys = {"AWS_ACCESS_KEY_ID": s3.writer_access_key, "AWS_SECRET_ACCESS_KEY": s3.writer_secret_key}
     in_job = await ArchiveRepository.open(open_store(replace(address, credentials=keys), LOCK), root_key)
     work = {"task": "erase", "archiveId": archive_id, "arguments": {"erasures": [0], "open_day": archive.day}}
-    assert await run_task(in_job, work, lambda _: None) == {"again": False}
+    assert (await run_task(in_job, work, lambda _: None))["again"] is False
     repository = await archive.reopen()
     await repository.keyrings.drop(replaced.key for replaced in repository.catalog.amendments.replaced)
     await repository.keyrings.destroy_versions(await root_key.rotate(archive_id))

@@ -711,11 +711,25 @@ spec:
                     type: integer
                     format: int64
                   hash:
-                    description: SHA-256 hash of the commit's object, which also covers all earlier commits.
+                    description: SHA-256 hash of its object, which also covers all earlier ones.
                     type: string
-                required:
+                required: &id003
                 - number
                 - hash
+                type: object
+              lastAmendment:
+                description: The newest amendment that Sluice has seen. An amendment is an object that records a change such
+                  as an erased key. If it disappears from the bucket, Sluice publishes a warning Event and checks all erased
+                  keys and locks again.
+                properties:
+                  number:
+                    description: Its number.
+                    type: integer
+                    format: int64
+                  hash:
+                    description: SHA-256 hash of its object, which also covers all earlier ones.
+                    type: string
+                required: *id003
                 type: object
               restorePoint:
                 format: date-time
@@ -909,11 +923,11 @@ spec:
                             description: When the extended locks expire.
                             format: date-time
                             type: string
-                        required: &id003
+                        required: &id004
                         - last
                         - until
                         type: object
-                    required: &id004
+                    required: &id005
                     - last
                     - until
                     type: object
@@ -939,9 +953,9 @@ spec:
                             description: When the extended locks expire.
                             format: date-time
                             type: string
-                        required: *id003
+                        required: *id004
                         type: object
-                    required: *id004
+                    required: *id005
                     type: object
                   topicIds:
                     description: Ids of the topics that these commits are kept for.

@@ -7,12 +7,13 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
-from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION, ArchiveErasures, KeyReplacement
+from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION, ArchiveErasures, ChainMark, KeyReplacement
 from sluice.api.base import ConditionType
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.expiry import find_held_topics
+from sluice.engine.archive.lost_amendments import follow_amendments, is_amendment_lost
 from sluice.engine.archive.maintenance import end_maintenance, run_maintenance
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.vault_root_key import find_due_time
@@ -51,11 +52,7 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
 
     async def run(self, scan: ArchiveScan, /) -> Reports:
         """The condition ``ErasuresComplete``, once the archive has an erased key."""
-        erased, known = scan.repository.catalog.amendments.erased, scan.archive.status.erasures
-        if known is not None and known.due > len(erased):
-            # The bucket has lost amendments. The next erased key gets a number that must not count as done.
-            await scan.store({"erasures": None})
-        if not erased:
+        if not scan.repository.catalog.amendments.erased:
             return {}
         try:
             await self._advance(scan)
@@ -285,6 +282,11 @@ async def _run_job(scan: ArchiveScan, task: str, arguments: Mapping[str, Any]) -
         raise _RewriteFailedError(f"the Job failed, and Sluice retries it every hour: {state.error}")
     if state.delay is not None:
         raise WaitingError(Reason.WORKERS_NOT_STARTED, state.delay)
+    if state.result is not None and "lastAmendment" in state.result:  # a Job of release 0.3.0 doesn't report it
+        await scan.repository.catalog.refresh_amendments()
+        if await is_amendment_lost(scan.repository, ChainMark(**state.result["lastAmendment"])):
+            await end_maintenance(scan.context, scan.archive, task)  # the next pass starts it again
+            return None
     return state.result
 
 
@@ -302,6 +304,7 @@ async def _destroy_replaced_keys(
     """
     catalog, keyrings = scan.repository.catalog, scan.repository.keyrings
     await catalog.refresh()
+    await follow_amendments(scan)
     held = await find_held_topics(scan)
     await keyrings.drop([r.key for r in catalog.amendments.replaced if not (r.erasures and r.key.topic_id in held)])
     if keyrings.root_key.can_destroy:

@@ -156,8 +156,6 @@ def _plan_locks(scan: ArchiveScan, staying: _StayingCommits | None, now: datetim
     bucket = " at ".join(filter(None, (spec.storage.url.rstrip("/"), spec.storage.endpoint)))
     before = scan.archive.status.locks
     before = before if before is not None and before.bucket == bucket else None
-    if before is not None and before.amendments.last > amendments.count:
-        before = None  # the bucket was put back from a copy, which has other locks, and numbers are used again
     commits = listings = None
     if staying is not None:
         commits, listings = before.commits if before else None, hash_listings(amendments.replaced, staying.topic_ids)

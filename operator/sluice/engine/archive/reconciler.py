@@ -14,6 +14,7 @@ from sluice.engine.archive import bucket, root_rotation_summaries_audit, vault_r
 from sluice.engine.archive.expiry import ExpiryStep
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
 from sluice.engine.archive.locks import LockStep
+from sluice.engine.archive.lost_amendments import follow_amendments
 from sluice.engine.archive.maximum_retention import keep_ceilings
 from sluice.engine.archive.older_restore_points import OlderPointsStep
 from sluice.engine.archive.read_check import ReadCheckStep
@@ -60,6 +61,7 @@ class ArchiveReconciler:
             vault_root_key.measure_rotation,
             bucket.check_spec,
             bucket.open_archive,
+            follow_amendments,
             self._status.note_last_commit,
             verify_archive,
             follow_repairs,
@@ -87,6 +89,7 @@ class ArchiveReconciler:
             ExpiryStep(),
             self._older_points,  # again, so that the status never offers a point that has just expired
             ReplacedObjectsStep(),
+            follow_amendments,  # again, since the steps before may have added amendments
             LockStep(),
         )
 

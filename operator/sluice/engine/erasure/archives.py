@@ -15,6 +15,7 @@ from sluice.api.objects import Archive, Cluster, Erasure, key_of, ready_conditio
 from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError, BucketRefusedError
 from sluice.engine.archive.grants import withdraw_grants
+from sluice.engine.archive.lost_amendments import is_amendment_lost
 from sluice.engine.erasure.search_and_tombstones import ErasureReader, UnfinishedError, search_batches
 from sluice.engine.erasure.shared_key_searches import SearchPurpose, SoughtKey
 from sluice.engine.runtime.archived_holds import read_archived_holds
@@ -193,6 +194,8 @@ class ErasureArchives:
         entry = entry.model_copy(update={"amendments": (entry.amendments or amendments.count) if numbers else None})
         if not numbers:  # the erasure stopped just before, or the bucket was put back from a copy
             return tell(None)
+        if await is_amendment_lost(repository, archive.status.last_amendment):
+            return entry  # the Archive's status is outdated until its next reconciliation
         if are_removed(numbers, archive.status.erasures):
             if repository.keyrings.root_key.can_destroy:
                 _, destruction = await repository.keyrings.read_destruction()

@@ -50,7 +50,9 @@ _CHORES = (
     "rotation",
 )
 _REHEARSALS = (
-    *[None] * 8,
+    *[None] * 6,
+    "restore with a slow expiry",
+    "restore onto a small disk with a silent broker",
     "restore with failed workers",
     "restore with a lost pack",
     "replay",

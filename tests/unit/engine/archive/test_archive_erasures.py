@@ -27,6 +27,7 @@ from tests.unit.engine.archive.aging import (
     list_rewrite_jobs,
     open_archive,
     pass_days,
+    play_jobs,
     put_hold,
     read_values,
     start_archive,
@@ -422,6 +423,38 @@ async def test_a_key_that_is_erased_again_after_the_bucket_lost_its_amendment_wa
     key = await erase(world, name="again")
     assert not (await follow(world, key)).get("destroyed")
     assert await list_open(world) == [True]
+
+
+@pytest.mark.parametrize("is_result_stored", [True, False], ids=["after the Job's result", "before the Job's result"])
+async def test_days_are_written_again_if_the_bucket_keeps_the_erased_key_but_loses_the_work_of_its_job(
+    is_result_stored,
+):
+    world = await make_world(in_kafka=False)
+    key = await erase(world)
+    await go_on(world, minutes=1)
+    world.now += timedelta(hours=13)
+    await commit(world)
+    await world.settle(ARCHIVE)
+    before = dict(world.bucket().objects)
+    assert await play_jobs(world)
+    if is_result_stored:
+        await world.settle(ARCHIVE)
+        assert await list_open(world) == [False]
+    world.bucket().objects.clear()
+    world.bucket().objects.update(before)
+    world.restart()
+
+    for _ in ("before the Archive is reconciled", "afterwards"):
+        assert not (await follow(world, key)).get("destroyed")
+        await world.settle(ARCHIVE)
+    assert await list_open(world) == [True]
+    warnings = [message for _, reason, message in world.events if reason == "ArchiveDamaged"]
+    assert ["Repeat all Erasures" in message for message in warnings] == [True] * is_result_stored
+
+    await finish_day(world)
+    await finish_day(world)
+    assert await list_open(world) == [False]
+    assert (await follow(world, key))["destroyed"]
 
 
 def test_readers_hash_a_record_once_whichever_topics_had_just_expired_at_each_erasure():
