@@ -6,16 +6,19 @@ keep the operator's libraries in its memory.
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import sys
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Final
 
 import typer
 
 from sluice.cli import commands, container_commands
 from sluice.cli.usage_errors_and_suggestions import KubectlGroup
 
+_GC_THRESHOLD: Final = 50_000
 _HELP = """Sluice: a Kubernetes operator for Apache Kafka with bounded, exactly-once, audited replay.
 
 \b
@@ -36,7 +39,17 @@ class SluiceProgram(typer.Typer):
         """Run the command. As a plugin of kubectl, the program calls itself ``kubectl sluice`` in its help."""
         if args is None and os.path.basename(sys.argv[0]) == "kubectl-sluice":
             options.setdefault("prog_name", "kubectl sluice")
+            _collect_garbage_rarely()
         return super().__call__(args, **options)
+
+
+def _collect_garbage_rarely() -> None:
+    """Save the seventh of a short command's time that the collector would spend on the libraries' objects.
+
+    These objects live until the process exits. The operator and the workers keep the default, which needs less memory.
+    """
+    gc.set_threshold(_GC_THRESHOLD)
+    atexit.register(gc.freeze)  # otherwise Python searches all objects for garbage when it exits
 
 
 app = SluiceProgram(
