@@ -23,11 +23,13 @@ function view(scope) {
   if (section !== "topics" && section !== "groups") return overview(scope);
   if (!scope.cluster) {
     return h(".card", empty("No cluster",
-      `You can see no MessagingCluster that namespace ${scope.namespace} has or uses. Choose another namespace.`));
+      `Namespace ${scope.namespace} doesn't contain or use any MessagingCluster that you can see. `,
+      "Choose another namespace."));
   }
   if (known.missing?.includes(scope.cluster)) {
-    return h(".card", empty("Cluster not found", `The operator finds no MessagingCluster ${scope.cluster}. The `,
-      h("a", { href: address([], { cluster: null }) }, "Overview"), " has the objects that name it, and what to do."));
+    return h(".card", empty("Cluster not found", `The operator can't find MessagingCluster ${scope.cluster}. The `,
+      h("a", { href: address([], { cluster: null }) }, "Overview"),
+      " shows the objects that refer to it, and what to do."));
   }
   if (section === "groups") return names.length ? groupView(scope, names[0]) : groupsView(scope);
   return names.length ? topicView(scope, names[0]) : topicsView(scope);

@@ -49,8 +49,9 @@ function summary({ lagReport: report, membership, deadLetters: letters }) {
 
 function lagCard({ lagReport: report, topics, stuck }) {
   if (!report?.partitions.length) {
-    return card("Lag by partition", null, h("p.padded.soft",
-      report ? "The group reads no topic that you can see." : "The lag is unknown. The note above says why."));
+    return card("Lag by partition", null, h("p.padded.soft", report
+      ? "The group doesn't read any of the topics that you can see."
+      : "The lag is unknown. The note above says why."));
   }
   const most = Math.max(1, ...report.partitions.map((part) => Number(part.records ?? 0)));
   const number = (title, width, name, more) => ({ title, width, number: true, cell: (part) => count(part[name]),

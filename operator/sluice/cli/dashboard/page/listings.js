@@ -38,7 +38,7 @@ function listingView(scope, title, noun, tableOf, ifEmpty) {
     const [tools, rows] =
       filtered(`Filter ${noun}`, all, (row) => `${row.name} ${row.topics?.map((one) => one.topic) ?? ""}`);
     const internal = checkbox(`Internal ${noun}`, state.internal, (checked) => (state.internal = checked));
-    const nothing = all.length ? empty("Nothing matches", "A row has to contain each word of the filter.")
+    const nothing = all.length ? empty("Nothing matches", "A row must contain every word of the filter.")
       : empty(`No ${noun} that you can see`, ifEmpty);
     const listing = card(`In ${scope.cluster}`, [tools, internal], rows.length ? tableOf(rows) : nothing);
     return [!data.complete && remarks(data), listing, data.complete && remarks(data)];
@@ -46,10 +46,11 @@ function listingView(scope, title, noun, tableOf, ifEmpty) {
 }
 
 export const topicsView = (scope) =>
-  listingView(scope, "Topics", "topics", topicTable, "Create a Topic, or choose a User who may describe more.");
+  listingView(scope, "Topics", "topics", topicTable,
+    "Create a Topic, or choose a User that has permission to describe more topics.");
 export const groupsView = (scope) =>
   listingView(scope, "Groups", "groups", groupTable,
-    "A group appears once it has members, offsets or a ConsumerGroup.");
+    "A group appears here when it has members, committed offsets or a ConsumerGroup object.");
 
 const topicTable = (topics) => table("Topics", [
   { title: "Name", width: "minmax(200px, 3fr)", narrow: "minmax(0, 1fr)", sort: (topic) => topic.name,

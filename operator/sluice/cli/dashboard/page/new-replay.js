@@ -10,9 +10,11 @@ const ORDERINGS = [
   ["SkipSuperseded", "Skip superseded records"],
 ];
 const PARTITIONINGS = [["Preserve", "Keep their numbers"], ["ByKey", "By key"]];
-const INVITATION = "First drag over the timeline, or search. What you find can be copied to a topic, exactly once.";
-const ONLY_MATCHES = "A replay copies the matches of a search. Show the matches to plan one.";
-const GROWS = "Records that are written before the replay starts are copied too, if they fit range and selection.";
+const INVITATION =
+  "First select a range on the timeline, or run a search. You can then copy the matching records to a topic exactly once.";
+const ONLY_MATCHES = "A replay copies the records that a search matches. To plan a replay, show the matches first.";
+const GROWS =
+  "Records that are written before the replay starts are copied too, if they match the range and the selection.";
 
 /** The form is always there: leaving a field of the search for one of these begins or ends a search. */
 export function replayCard(scope, topic, asked, search) {

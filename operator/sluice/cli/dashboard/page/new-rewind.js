@@ -6,7 +6,7 @@ import { planTable } from "./replays.js";
 import { remember } from "./state.js";
 import { card, checkbox, count, counted, facts, field, iso, note, select } from "./widgets.js";
 
-const INVITATION = "Click the time on the timeline from which the group is to read again, or type it.";
+const INVITATION = "Choose the time from which the group should read again: click it on the timeline, or type it.";
 const rewindForm = (group) =>
   remember("rewind", { name: suggestName(`${group.slice(0, 33)}-rewind`), to: "", topic: "", onlyBack: true });
 
@@ -22,10 +22,10 @@ export function rewindCard(scope, group, { object, topics, cluster }) {
   const steps = planner("rewind/", { cluster, namespace, group, ...form }), planned = steps.plan.data?.rewind;
   const skipped = planned?.skipped ?? planned?.forward ?? 0;
   const caveat = planned && [
-    planned.moved === 0 && note("warn", "As the group stands now, this Rewind moves nothing.",
+    planned.moved === 0 && note("warn", "With the group's current offsets, this Rewind would change nothing.",
       form.onlyBack && ' To skip records, clear "Only move back", and press Plan again.'),
     !form.topic && topics.length > 1 && note("warn",
-      `This Rewind is for all of the group's ${count(topics.length)} topics, and not only for that of the timeline.`,
+      `This Rewind applies to all of the group's ${count(topics.length)} topics, not only to the one in the timeline.`,
       ' To move the group in one topic, choose it under "Topics".'),
     note("plain", "The Rewind is planned again when it starts, after the group's consumers have stopped."),
     skipped > 0 && checkbox(`Skip up to ${counted(skipped, "unread record")}`, steps.agreed,

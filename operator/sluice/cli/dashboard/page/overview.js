@@ -13,17 +13,18 @@ const eventsLink = (object) => h("a.end.small", { href: objectAddress(object) },
 
 export function overview(scope) {
   const replays = liveReplays(scope).data?.replays.filter((one) => one.namespace === scope.namespace).slice(0, 5);
-  const calm = "Nothing here reports trouble";
+  const calm = "No object reports a problem";
   const title = h(".row", h("h1", "Overview"),
     h("span.end.soft", `Namespace ${scope.namespace}, with the clusters that it uses and their Archives`));
   return [title, loaded(live("overview", { namespace: scope.namespace }, 5), (data) => [
     data.troubled.length ? troubles(data.troubled) : data.notes.length
-      ? note("plain", `${calm}, as far as you may see.`) : note("good", `${calm}.`),
+      ? note("plain", `${calm}, among the objects that you can see.`) : note("good", `${calm}.`),
     h(".tiles", data.clusters.map(cluster), data.archives.map(archive)),
     !data.clusters.length && card("Clusters", null, empty("No cluster",
-      `You can see no MessagingCluster that namespace ${scope.namespace} has or uses.`)),
+      `Namespace ${scope.namespace} doesn't contain or use any MessagingCluster that you can see.`)),
     data.clusters.length > 0 && !data.archives.length && card("Archives", null,
-      h("p.padded.soft", "You can see no Archive. An Archive keeps topics in a bucket, for replays and restores.")),
+      h("p.padded.soft",
+        "There are no Archives that you can see. An Archive keeps topics in a bucket, for replays and restores.")),
     replays?.length > 0 &&
       card("Latest replays", h("a.end.small", { href: address(["replays"]) }, "All replays"), replayTable(replays)),
     data.elsewhere.length > 0 && card("Clusters of other namespaces", null, h(".row.padded.spaced",
@@ -44,7 +45,7 @@ function troubles(objects) {
         h("span.end.small", adviceLink(one))),
       one.troubles.map(({ message }) => message && h("p.small", sentence(message))))),
     objects.length > MOST_TROUBLED &&
-      note("plain", `The first ${MOST_TROUBLED} are shown. The command kubectl sluice status lists all.`));
+      note("plain", `The first ${MOST_TROUBLED} are shown. The command kubectl sluice status lists all of them.`));
 }
 
 function cluster({ object, external, version, brokers, nodes, listeners, certificates: [first] }) {

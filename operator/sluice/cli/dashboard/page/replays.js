@@ -22,7 +22,7 @@ export function replaysView(scope) {
     const [tools, rows] =
       filtered("Filter replays", all, (one) => `${one.namespace}/${one.name} ${one.what} ${one.phase}`);
     return [notes(data.notes), card("ReplayJobs", tools, rows.length ? replayTable(rows) : all.length
-      ? empty("No replay matches", "The filter looks at names, topics and phases.")
+      ? empty("No replay matches", "The filter searches names, topics and phases.")
       : empty("No replays yet", "Open a ", h("a", { href: address(["topics"]) }, "topic"),
         ", and drag over its timeline."))];
   })];
@@ -123,7 +123,7 @@ function controls(replay, act) {
   if (replay.over && !replay.undoable) return null;
   const [verb, label, question] = replay.over
     ? ["undo", "Undo…", "Move the group back to where it was? Its consumers have to stop."]
-    : ["cancel", "Cancel…", `Cancel for good?${replay.mode === "Rewind" ? "" : " Copied records stay."}`];
+    : ["cancel", "Cancel…", `Cancel permanently?${replay.mode === "Rewind" ? "" : " Copied records stay."}`];
   const isAsking = state.asking === verb;
   // The button that asks becomes "No", so the focus stays on it, and a double click confirms nothing.
   return h(".row.end", isAsking && question,
@@ -144,5 +144,5 @@ function approval(replay, act, outcome) {
   return h(".row",
     h("button.primary", { onclick, "aria-disabled": outcome.busy && "true" }, `Approve plan ${replay.planHash}`),
     h("span.soft.small",
-      outcome.data?.act === "approve" ? "Your approval is recorded." : "An approval holds for this plan alone."));
+      outcome.data?.act === "approve" ? "Your approval is recorded." : "Your approval applies only to this plan."));
 }

@@ -86,18 +86,18 @@ function results(search, state) {
       meter(100 * share, brokeOff || progress?.gaps.length ? "warn" : "info", "Range read"),
       !ended && h("button.quiet", { onclick: () => abort.abort() }, "Stop")),
     brokeOff && (abort.signal.aborted
-      ? note("warn", "You stopped the search, and the range may have more matches.")
-      : failure(error ?? { message: "the search broke off: search again" })),
+      ? note("warn", "You stopped the search, so the range may contain more matches.")
+      : failure(error ?? { message: "the search was interrupted: search again" })),
     notes(progress?.gaps, "warn"),
     unevaluatedChoice(progress?.unjudgedCauses ?? {}),
     !foundNothing && notes(search.notes),
     progress?.ended && search.times && notes([search.times]),
     records.length > 0 && recordTable(search.sorted, state),
     foundNothing && h(".empty", h("h2", "No record found"), search.notes.map((text) => h("p", visible(sentence(text)))),
-      !progress.complete ? h("p", "The search is incomplete, so the range may have matches.")
+      !progress.complete ? h("p", "The search is incomplete, so the range may still contain matching records.")
         : !search.notes.length && h("p", "Widen the range, or leave out a condition.")),
     progress?.matches > records.length && note("plain",
-      `The table has the first ${count(records.length)} that were found, partition by partition.`,
+      `The table shows the first ${count(records.length)} that were found, partition by partition.`,
       search.replay && " A replay takes all."),
   ];
 }

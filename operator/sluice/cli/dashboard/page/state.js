@@ -90,7 +90,7 @@ async function request(path, { body, signal }) {
   const headers = { "X-Sluice-Token": token };
   const post = body && { method: "POST", body: JSON.stringify(body) };
   const response = await fetch(`api/${path}`, { headers, signal, ...post }).catch(() => {
-    throw new Error("The dashboard's command doesn't answer. Start it again, and open the address that it prints.");
+    throw new Error("The dashboard command isn't responding. Start it again, and open the address that it prints.");
   });
   if (response.status === 401 && headers["X-Sluice-Token"] === token) connection.locked = true;
   if (!response.ok) throw Object.assign(new Error(await response.text()), { status: response.status });

@@ -58,7 +58,7 @@ export function timelineCard(place, choice, subject) {
   return card("Timeline", tools, loaded({ ...answer, data }, () => h("div", { class: !answer.data && "stale" },
     data.buckets.length
       ? chart(data, state, range, zoom, choice)
-      : empty("No records to draw", "The timeline appears with the topic's first record that has a timestamp."),
+      : empty("No records to draw", "The timeline appears when the topic contains a record with a timestamp."),
     timelineNotes(data))));
 }
 

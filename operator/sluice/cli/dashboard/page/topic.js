@@ -46,7 +46,7 @@ const unknown = (what) => h("p.padded.soft", `The ${what} are unknown. The notes
 function groupsCard({ groups }) {
   const rows = groups.filter((group) => !group.internal);
   return card("Groups", null,
-    rows.length ? groupTable(rows) : h("p.padded.soft", "No group that you can see reads this topic."));
+    rows.length ? groupTable(rows) : h("p.padded.soft", "None of the groups that you can see reads this topic."));
 }
 
 function partitionsCard({ topic, partitions }) {
@@ -59,7 +59,7 @@ function partitionsCard({ topic, partitions }) {
     replicas.map((id) => (inSync.includes(id) ? id : `${id} (behind)`)).join(", ");
   if (!partitions) {
     return card("Partitions", null,
-      topic.inKafka === false ? h("p.padded.soft", "Kafka doesn't have this topic.") : unknown("partitions"));
+      topic.inKafka === false ? h("p.padded.soft", "This topic doesn't exist in Kafka.") : unknown("partitions"));
   }
   return card("Partitions", null, h(".short", table("Partitions", [
     number("Partition", "72px", (part) => part.partition, "62px"),
@@ -110,5 +110,7 @@ function accessCard({ access }) {
   const line = ({ user, principal, read, write }) =>
     h("li.row", h("span.grow", user ?? principal), right("read", read), right("write", write));
   return card("Who may read and write", null,
-    h("ul.lines.padded", access.length ? access.map(line) : h("li.soft", "No ACL that you can see allows either.")));
+    h("ul.lines.padded", access.length
+      ? access.map(line)
+      : h("li.soft", "None of the ACLs that you can see allows reading or writing.")));
 }

@@ -25,7 +25,7 @@ export function objectView(kind, namespace, name) {
         card("Events", null, notes(data.notes), data.events && (data.events.length ? data.events.map(event)
           : h("p.padded.soft", "There are no Events. Kubernetes usually keeps them for an hour."))),
         card("Conditions", null, data.conditions.length ? data.conditions.map(condition)
-          : h("p.padded.soft", "The operator hasn't looked at this object yet."))),
+          : h("p.padded.soft", "The operator hasn't reconciled this object yet."))),
       card("Manifest", h(".end", copyButton("Copy manifest", data.manifest)),
         h(".padded", h("pre.yaml", { tabindex: 0 }, visibleLines(data.manifest)))))),
   ];
@@ -63,7 +63,8 @@ export function manualView(page) {
   const state = remember("manual", {}), { section } = route.query;
   return loaded(live("manual", {}, 86_400), ({ pages }) => {
     if (!Object.hasOwn(pages, page)) {
-      return h(".card", empty("No such page", "The dashboard has only the runbooks and the troubleshooting pages."));
+      return h(".card", empty("No such page",
+        "The dashboard includes only the runbooks and the troubleshooting pages."));
     }
     if (state.section !== section) {
       state.section = section;

@@ -89,14 +89,14 @@ export function copyButton(label, text) {
   const show = (said) =>
     (Object.assign(state, { said }), redraw(), setTimeout(changing(() => (state.said = null)), 1500));
   const onclick = () =>
-    navigator.clipboard.writeText(text).then(() => show("Copied"), () => show("The browser refuses to copy"));
+    navigator.clipboard.writeText(text).then(() => show("Copied"), () => show("The browser didn't allow copying"));
   return h("button", { key: label, type: "button", onclick }, state.said ?? label);
 }
 
 /** The view of a live answer, or that it is loading, forbidden or failing. Old data stay, and are marked. */
 export function loaded({ data, error, at, overdue }, view) {
   if (data) {
-    const why = error ? sentence(error.message) : (overdue && at && "The next answer is overdue.");
+    const why = error ? sentence(error.message) : (overdue && at && "The next update is overdue.");
     const since = why && note(error ? "bad" : "warn", h("b", `Not live${at ? `: as of ${ago(at)}` : ""}. `), why);
     return [since, h(".stack", { key: "data", class: why && "stale" }, view(data))];
   }
