@@ -30,7 +30,7 @@ class VaultBackups(Subject):
     def restore(self):
         """Restore Vault from the oldest backup that opens the archive. It has no version that isn't in use yet."""
         simulation, archive = self.simulation, self.simulation.archive
-        in_use, _ = simulation.run(simulation.run(archive.open()).keyrings.read_destruction())
+        in_use, destruction = simulation.run(simulation.run(archive.open()).keyrings.read_destruction())
         (versions,) = archive.vault.versions.values()
         lost = {number for number in versions if number > in_use}
         for number in lost:
@@ -42,8 +42,9 @@ class VaultBackups(Subject):
                 one.reason == _ROTATED for one in simulation.find_notices(ARCHIVE, since)
             )
 
-        # The manual: a hold postpones the destruction, and with it the version that the destruction needs.
-        if lost and not simulation.erasures.held and not archive.wait_until(is_announced, _NOTICE_SECONDS):
+        # The manual: no destruction needs the version if a hold has postponed it, or if the Job found nothing to erase.
+        is_needed = destruction.due_ms or (simulation.get_status(ARCHIVE).get("erasures") or {}).get("after")
+        if lost and is_needed and not archive.wait_until(is_announced, _NOTICE_SECONDS):
             details = (
                 f"Vault has versions {sorted(versions)}, and the status {simulation.get_status(ARCHIVE)['transitKey']}"
             )

@@ -11,7 +11,7 @@ const ORDERINGS = [
 ];
 const PARTITIONINGS = [["Preserve", "Keep their numbers"], ["ByKey", "By key"]];
 const INVITATION =
-  "First select a range on the timeline, or run a search. You can then copy the matching records to a topic exactly once.";
+  "First select a range on the timeline, or run a search. You can then copy the matches to a topic exactly once.";
 const ONLY_MATCHES = "A replay copies the records that a search matches. To plan a replay, show the matches first.";
 const GROWS =
   "Records that are written before the replay starts are copied too, if they match the range and the selection.";
