@@ -45,7 +45,8 @@ class NightlyErasures(Subject):
             simulation.violate("an erasure ends", simulation.get_condition(key))
         status = simulation.get_status(key)
         if status.get("phase") in ("Refused", "KeyNotFound"):
-            self.requested.remove((name, customer))
+            if (name, customer) not in self._begun:  # an Erasure that the bucket has lost may have removed records
+                self.requested.remove((name, customer))
             if status["phase"] == "Refused" and self.held != name:
                 simulation.violate("a valid erasure isn't refused", simulation.get_condition(key))
             self._delete(key)

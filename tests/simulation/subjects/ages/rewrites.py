@@ -20,6 +20,7 @@ class StuckRewrites(Subject):
     def prepare(self):
         self.stuck_until, self._is_free, self._expired_since = 0.0, asyncio.Event(), {}
         self._is_free.set()
+        self._last_retry = 0.0
         self.simulation.archive.before_request.append(self._delay_write)
 
     @property
@@ -34,6 +35,10 @@ class StuckRewrites(Subject):
     def continue_if_due(self):
         if self.simulation.now >= self.stuck_until:
             self.heal()
+        status = self.simulation.get_status(ARCHIVE)
+        if status.get("rewriting") and (status.get("erasures") or {}).get("error"):
+            # The deletion runs in the hour between two attempts of a failing Job, but each jump skips that hour.
+            self._last_retry = self.simulation.now
 
     def heal(self):
         if self.is_stuck:
@@ -52,7 +57,7 @@ class StuckRewrites(Subject):
             if name.startswith("commits/") and name < first and (oldest.locked_until or 0) / 1000 < simulation.now
         }
         # Once a Job has ended, the deletion may still have to wait for the hour after an expiry.
-        freed = 0 if self.is_stuck else self.stuck_until
+        freed = 0 if self.is_stuck else max(self.stuck_until, self._last_retry)
         for name, since in self._expired_since.items():
             if simulation.now - max(since, freed) > _DELETION_SECONDS and said["status"] == "True":
                 details = f"{name} had expired by {simulation.write_date(since)}: {said}"
