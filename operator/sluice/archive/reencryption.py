@@ -23,6 +23,8 @@ from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.amendments import ErasedKey, ReplacedKey
 from sluice.plan.archive.commits import Chunk, KeyId, Pack, PartitionId
 
+_Days = Mapping[str, Collection[str]]
+"""Days of a topic, each with the Erasures for which it is written again."""
 _ATTEMPTS: Final = FAN_OUT + 5
 """The operator may add 64 amendments in a row."""
 _PACK_CHUNKS: Final = 50_000
@@ -38,7 +40,8 @@ async def remove_erased_records(
     """
     erased = tuple(repository.catalog.amendments.erased[number] for number in arguments["erasures"])
     topic_ids, again = sorted({place.topic_id for key in erased for place in key.ends}), False
-    for done, topic_id in enumerate(topic_ids):
+    wanted: dict[str, _Days] = {}
+    for topic_id in topic_ids:
         spans = await _find_erased_days(repository, topic_id, erased)
         again = again or any(last >= arguments["open_day"] for _, last, _ in spans)
         if repository.catalog.amendments.expiry.first_commit_of(topic_id) > 1:  # expired chunks can't be searched
@@ -47,8 +50,8 @@ async def remove_erased_records(
             spans.update(("", oldest or arguments["open_day"], uid) for uid in own)
         closed = [day for day in await _list_days(repository, topic_id) if day < arguments["open_day"]]
         days = {day: {uid for first, last, uid in spans if first <= day <= last} for day in closed}
-        await _rewrite_days(repository, topic_id, {day: erasures for day, erasures in days.items() if erasures})
-        progress(100 * (done + 1) // len(topic_ids))
+        wanted[topic_id] = {day: erasures for day, erasures in days.items() if erasures}
+    await _rewrite_topics(repository, wanted, progress)
     return {"again": again, "lastAmendment": _mark_last_amendment(repository)}
 
 
@@ -56,14 +59,13 @@ async def replace_leaked_keys(
     repository: ArchiveRepository, arguments: Mapping[str, Any], progress: Callable[[int], None]
 ) -> dict[str, Any]:
     """Task: write the days from ``first_day`` to ``last_day`` of these ``topic_ids`` again."""
-    count = 0
-    for done, topic_id in enumerate(arguments["topic_ids"]):
+    wanted: dict[str, _Days] = {}
+    for topic_id in arguments["topic_ids"]:
         closed = [day for day in await _list_days(repository, topic_id) if day < arguments["open_day"]]
         days = [day for day in closed if arguments["first_day"] <= day <= arguments["last_day"]]
-        await _rewrite_days(repository, topic_id, dict.fromkeys(days, ()))
-        count += len(days)
-        progress(100 * (done + 1) // len(arguments["topic_ids"]))
-    return {"days": count, "lastAmendment": _mark_last_amendment(repository)}
+        wanted[topic_id] = dict.fromkeys(days, ())
+    await _rewrite_topics(repository, wanted, progress)
+    return {"days": sum(map(len, wanted.values())), "lastAmendment": _mark_last_amendment(repository)}
 
 
 def _mark_last_amendment(repository: ArchiveRepository) -> dict[str, Any]:
@@ -134,7 +136,32 @@ def _remove_records(chunk: Chunk, data: memoryview, erased: tuple[ErasedKey, ...
         ) from error
 
 
-async def _rewrite_days(repository: ArchiveRepository, topic_id: str, days: Mapping[str, Collection[str]]) -> None:
+async def _rewrite_topics(
+    repository: ArchiveRepository, wanted: Mapping[str, _Days], progress: Callable[[int], None]
+) -> None:
+    """Write these days of each topic again. After an attempt that didn't finish, first check that all can be read.
+
+    Nothing is deleted until a Job has succeeded. So a Job that fails at the same damaged pack every hour would
+    otherwise add a copy of all records before that pack each time.
+    """
+    keys = [key for key in await repository.keyrings.list_keys(wanted.keys()) if key.day in wanted[key.topic_id]]
+    if len({key[:2] for key in keys}) < len(keys):  # each attempt begins by giving a day another key
+        for key in keys:
+            await _require_readable(repository, key)
+    for done, (topic_id, days) in enumerate(wanted.items(), 1):
+        await _rewrite_days(repository, topic_id, days)
+        progress(100 * done // len(wanted))
+
+
+async def _require_readable(repository: ArchiveRepository, key: KeyId) -> None:
+    """Raise the damage at which the rewriting of a key's chunks would fail."""
+    async with aclosing(read_stored_chunks(repository, repository.catalog.stored_chunks(key.topic_id, key))) as chunks:
+        async for commit, chunk, stored in chunks:
+            if isinstance(stored, DamagedArchiveError):
+                await _require_other_copy(repository, commit, chunk, stored)
+
+
+async def _rewrite_days(repository: ArchiveRepository, topic_id: str, days: _Days) -> None:
     """Replace all keys of each day with a new one, for these Erasures.
 
     Keys without chunks are replaced too: they may open packs that no commit names. More and more days get their new

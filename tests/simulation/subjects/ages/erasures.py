@@ -141,7 +141,9 @@ class NightlyErasures(Subject):
             archive.rewritten & self._commits_by_pack.keys() & archive.bucket.objects.keys() - used.keys()
         ):
             if self._commits_by_pack[name] <= unexpired:
-                since = max(self._replaced_since.setdefault(name, simulation.now), self._last_held + DAY)
+                first_seen = self._replaced_since.setdefault(name, simulation.now)
+                # The old key stays while a Job keeps failing, and so does its copy. `StuckRewrites` limits the growth.
+                since = max(first_seen, self._last_held + DAY, simulation.rewrites.last_retry)
                 if simulation.now - since > DAY:
                     simulation.violate("an Erasure leaves no second copy in the bucket", f"{name} is a day overdue")
 

@@ -97,7 +97,7 @@ class AgedReplays(Subject):
                 one for one in archived if one in self._held and place[0] == simulation.erasures.held
             ],
         }
-        if place[0] == CUSTOMERS and is_told:
+        if place[0] == CUSTOMERS and (is_told or lost):
             del duties["a hold stops expiry"]  # a newer base may stand in for one that the hold keeps all the same
         if place[0] != CUSTOMERS and copied and not is_told:
             duties["a replay tells what it has left out"] = written[written.index(copied[0]) :]

@@ -108,6 +108,26 @@ async def test_the_records_of_later_days_are_read_without_the_listing_of_an_earl
         await read_archived(repository, world.orders, 0, second_day - 1)
 
 
+async def test_a_job_that_keeps_failing_at_a_lost_pack_does_not_copy_the_days_before_it_each_hour():
+    world = await archive_days()
+    last = world.chunks[-1].pack.name
+    stored = world.bucket().objects[last]
+    world.bucket().lose(last)
+    await world.writer.erase(world.orders, b"ann", "erasure")
+    counts = []
+    for _ in range(3):
+        repository = await open_archive(world)
+        with pytest.raises(DamagedArchiveError):
+            await remove_erased_records(repository, {"erasures": [0], "open_day": f"{world.now:%F}"}, lambda _: None)
+        counts.append((count_objects(world), len(await repository.keyrings.list_keys([world.orders]))))
+    assert counts[1:] == counts[:-1]
+
+    world.bucket().objects[last] = stored
+    await erase_overnight(world, b"bob")
+    assert await read_values(world, world.orders) == CUSTOMERS[2:] * 6
+    assert not any([await can_open(world, chunk) for chunk in world.chunks])
+
+
 async def test_a_pack_stays_until_the_last_topic_in_it_was_written_again():
     world = await archive_days(shared=True)
     await erase_overnight(world, b"ann")
