@@ -164,7 +164,7 @@ def main() -> None:
     """Read the arguments, measure, and tell."""
     parser = argparse.ArgumentParser(prog="python -m bench.search", description=__doc__)
     parser.add_argument("--records", type=int, default=3_000_000, help="records of a topic, at least 5,000")
-    parser.add_argument("--rounds", type=int, default=5, help="runs of each contestant")
+    parser.add_argument("--rounds", type=int, default=11, help="runs of each contestant")
     parser.add_argument("--output", type=Path, default=RESULTS, help="file of the results")
     arguments = parser.parse_args()
     if shutil.which("kcat") is None:

@@ -37,10 +37,11 @@ class LeakedKeys(Subject):
         days.pass_time((began - simulation.now) % (12 * HOUR) + 120, chance)  # later days keep their usual hours
 
     def _is_undelayed(self):
-        """A lost pack can fail a Job, and an unfinished Erasure may have an earlier date to keep."""
+        """A lost pack can fail a Job, a slow pack stalls it, and an unfinished Erasure may have an earlier date."""
         simulation = self.simulation
         is_erasing = simulation.get_condition(ARCHIVE, "ErasuresComplete").get("status", "True") != "True"
-        return not (is_erasing or simulation.losses.names or simulation.rewrites.is_stuck)
+        losses = simulation.losses
+        return not (is_erasing or losses.names or losses.is_verifying or simulation.rewrites.is_stuck)
 
     def _replace_keys(self):
         """Replace the keys of past days, for which the Job starts immediately."""

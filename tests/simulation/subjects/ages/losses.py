@@ -23,7 +23,7 @@ class LostObjects(Subject):
         self.names, self.ranges = set(), defaultdict(list)
         self._unnoticed = defaultdict(list)
         self.has_lost_any, self._requests = False, itertools.count(1)
-        self._slow_pack, self._is_verifying, self._faster = None, False, asyncio.Event()
+        self._slow_pack, self.is_verifying, self._faster = None, False, asyncio.Event()
         self.simulation.archive.before_request.append(self._delay_verification)
 
     def lose_pack(self, chance, is_wanted=lambda place, first, end: True):
@@ -50,9 +50,9 @@ class LostObjects(Subject):
 
     def verify(self, slow_at=None):
         """A slow verification stands still at the ``slow_at`` pack (0 or -1) until `let_verification_end`."""
-        if self._is_verifying:
+        if self.is_verifying:
             return
-        self._is_verifying, self._request = True, str(next(self._requests))
+        self.is_verifying, self._request = True, str(next(self._requests))
         if slow_at is not None:
             packs = self.simulation.run(self._list_packs())
             self._slow_pack = sorted(packs, key=self.simulation.archive.created.get)[slow_at]
@@ -79,9 +79,9 @@ class LostObjects(Subject):
 
     def let_verification_end(self):
         simulation = self.simulation
-        if not self._is_verifying:
+        if not self.is_verifying:
             return
-        self._slow_pack, self._is_verifying = None, False
+        self._slow_pack, self.is_verifying = None, False
         self._faster.set()
         if self.has_lost_any:
             simulation.rewrites.heal()  # the verification's Job has to write too, to record the damage
