@@ -249,7 +249,7 @@ class ArchiveSpec(Model):
     )
 
 
-class ChainMark(Model):
+class CommitMark(Model):
     """One commit or amendment of an archive."""
 
     number: int = Field(description="Its number.")
@@ -353,11 +353,11 @@ class ArchiveStatus(Status):
     kafka_id: str | None = Field(
         default=None, description="Id of the Kafka cluster that this archive generation is written from."
     )
-    last_commit: ChainMark | None = Field(
+    last_commit: CommitMark | None = Field(
         default=None,
         description="The newest archive commit that Sluice has seen. Sluice reports damage if it disappears from the bucket.",
     )
-    last_amendment: ChainMark | None = Field(
+    last_amendment: CommitMark | None = Field(
         default=None,
         description="The newest amendment that Sluice has seen. An amendment is an object that records a change such as an erased key. If it disappears from the bucket, Sluice publishes a warning Event and checks all erased keys and locks again.",
     )

@@ -7,7 +7,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
-from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION, ArchiveErasures, ChainMark, KeyReplacement
+from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION, ArchiveErasures, CommitMark, KeyReplacement
 from sluice.api.base import ConditionType
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
@@ -284,7 +284,7 @@ async def _run_job(scan: ArchiveScan, task: str, arguments: Mapping[str, Any]) -
         raise WaitingError(Reason.WORKERS_NOT_STARTED, state.delay)
     if state.result is not None and "lastAmendment" in state.result:  # a Job of release 0.3.0 doesn't report it
         await scan.repository.catalog.refresh_amendments()
-        if await is_amendment_lost(scan.repository, ChainMark(**state.result["lastAmendment"])):
+        if await is_amendment_lost(scan.repository, CommitMark(**state.result["lastAmendment"])):
             await end_maintenance(scan.context, scan.archive, task)  # the next pass starts it again
             return None
     return state.result

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sluice.api.archive import ChainMark
+from sluice.api.archive import CommitMark
 from sluice.api.reasons import Reason
 from sluice.engine.archive.step_values import ArchiveScan
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from sluice.archive.repository import ArchiveRepository
 
 
-async def is_amendment_lost(repository: ArchiveRepository, mark: ChainMark | None) -> bool:
+async def is_amendment_lost(repository: ArchiveRepository, mark: CommitMark | None) -> bool:
     """Whether the archive lacks an amendment that it once contained. Another one may have its number by now."""
     return mark is not None and not await repository.catalog.amendment_chain.contains(mark.number, mark.hash)
 
