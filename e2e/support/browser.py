@@ -53,11 +53,25 @@ def open_page(browser: Browser, address: str, *, height: int = 900, scale: float
         page.on("pageerror", lambda error: problems.append(error.stack or error.message))
         page.on("console", lambda said: problems.append(said.text) if "Content Security" in said.text else None)
         page.on("request", lambda sent: None if sent.url.startswith(f"{origin}/") else problems.append(sent.url))
-        page.goto(address)
+        _load_completely(page, address)
         try:
             yield page
         finally:
             assert problems == []
+
+
+def _load_completely(page: Page, address: str) -> None:
+    """Open an address, and reload the page for as long as a change of the computer's network interrupts the loading.
+
+    Chromium drops its waiting requests whenever a network interface is removed, which happens each time that a pod of
+    another scenario stops. It doesn't request a dropped script again, so the page would remain empty.
+    """
+    failures = list[str | None]()
+    page.on("requestfailed", lambda sent: failures.append(sent.failure))
+    page.goto(address)
+    while "net::ERR_NETWORK_CHANGED" in failures:
+        failures.clear()
+        page.reload()
 
 
 @contextmanager
