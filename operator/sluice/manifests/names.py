@@ -7,6 +7,7 @@ import json
 from typing import Any, Final
 
 RECORD_TOPIC: Final = "sluice-restore"
+OFFSET_MAP_TOPIC: Final = "sluice-standby-offsets"
 PROBE_TOPIC: Final = "sluice-probe"
 
 

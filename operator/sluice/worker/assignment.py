@@ -29,6 +29,7 @@ _OPTIONAL: Final = (
     "compacted",
     "archive",
     "bookmarks",
+    "standby",
 )
 
 
@@ -129,6 +130,18 @@ class ArchiveReading:
 
 
 @dataclass(frozen=True, slots=True)
+class StandbyCopy:
+    """Makes a restore's workers follow the archive generation ``timeline`` after the ends of their slices.
+
+    ``commits`` contains the archive commit at which each slice ends. ``map_topic_id`` is the id of the offset map.
+    """
+
+    timeline: int
+    map_topic_id: str
+    commits: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class WorkerLimits:
     """Bounds of the worker's work and memory."""
 
@@ -174,6 +187,7 @@ class Assignment:
     archive: ArchiveReading | None = None
     bookmarks: tuple[tuple[int, ...], ...] = ()
     """For each slice, the ascending source offsets whose places in the target are committed with its positions."""
+    standby: StandbyCopy | None = None
 
     def owner(self, shard: int) -> PartitionOwner | None:
         """Owner of the positions that ``shard`` may resume from; None before the first reassignment."""
@@ -255,6 +269,7 @@ class Assignment:
                 "compacted": tuple(value.get("compacted", ())),
                 "archive": _archive(value.get("archive")),
                 "bookmarks": tuple(map(tuple, value.get("bookmarks", ()))),
+                "standby": _standby(value.get("standby")),
                 "limits": WorkerLimits(**value["limits"]),
                 "rules": RecordRules.read(value.get("rules")),
                 "partitioning": _partitioning(value.get("partitioning")),
@@ -296,6 +311,10 @@ def _archive(value: Mapping[str, Any] | None) -> ArchiveReading | None:
     if value is None:
         return None
     return ArchiveReading(value["archive_id"], tuple(value["live"]), tuple(value.get("commits", ())))
+
+
+def _standby(value: Mapping[str, Any] | None) -> StandbyCopy | None:
+    return None if value is None else StandbyCopy(value["timeline"], value["map_topic_id"], tuple(value["commits"]))
 
 
 def _partitioning(value: Mapping[str, Any] | None) -> Partitioning | None:

@@ -25,12 +25,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import DoubtError, FencedError, ReplayError
+from sluice.kafka.replay_positions import Position
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker.assignment import Assignment
@@ -38,7 +39,7 @@ from sluice.worker.deduplication_scans import ScanCallbacks
 from sluice.worker.errors import GaveUpError, RangeLostError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.pace.records_and_bytes_limiter import PORTION_SECONDS
-from sluice.worker.partition import PartitionCopy, next_due
+from sluice.worker.partition import Outbox, PartitionCopy, next_due
 from sluice.worker.read_ahead import Feeder
 from sluice.worker.shard import Shard
 from sluice.worker.sink import BatchSink
@@ -206,8 +207,7 @@ class Session:
         self._feeder = Feeder(
             self._source, self.partitions, self._limits, self._rate, self._note_fetched, self._assignment.skip_expired
         )
-        dead_letters = [p.dead for p in self.partitions if p.dead is not None]
-        await self._sink.start([*self.partitions, *dead_letters], self._note_written)
+        await self._sink.start(self._prepare_outboxes(), self._note_written)
         watch = ScanCallbacks(lambda: not self._leaving, self._on_progress)
         if self._seen_keys is not None:
             # This has to follow the fencing. Only then does the target contain everything that earlier workers have
@@ -218,6 +218,9 @@ class Session:
         if self._spans is not None:
             self._spans.begin_session()
         self._moved = time.monotonic()
+
+    def _prepare_outboxes(self) -> list[Outbox]:
+        return [*self.partitions, *(p.dead for p in self.partitions if p.dead is not None)]
 
     def _add_target_reads(self, p: PartitionCopy) -> None:
         """Let a partition read what is new in the target, or the records that its dead letters point to."""
@@ -286,6 +289,9 @@ class Session:
         age = time.monotonic() - self._transaction_start
         return self._sink.full or age >= self._transaction_seconds
 
+    def _has_new_note(self) -> bool:
+        return any(p.note != p.reported_note for p in self.partitions)
+
     def _recommit_due(self) -> bool:
         return time.monotonic() - self._recommitted > _RECOMMIT_SECONDS
 
@@ -307,7 +313,7 @@ class Session:
         if self._assignment.bookmarks:  # they include offsets in the target, which only Kafka's responses provide
             await self._sink.drain(self._check)
         recommit = self._recommit_due()
-        has_new_note = any(p.note != p.reported_note for p in self.partitions)  # a restore's scan moves no position
+        has_new_note = self._has_new_note()  # a restore's scan moves no position
         reporting = self._status.renew(self.partitions, ending=ending)
         moving = [p for p in self.partitions if p.dirty or recommit or p.source in reporting]
         if not moving:
@@ -317,7 +323,7 @@ class Session:
                 p.deduplicator.own.add(self._sink.producer_id)
         positions = {p.committed_as: p.as_position() for p in moving}
         began = self._transaction_start = self._transaction_start or time.monotonic()
-        await self._sink.commit(positions, self._check)
+        await self._end_transaction(positions)
         advances = any(p.dirty for p in moving)
         for p in moving:
             p.committed = positions[p.committed_as].offset
@@ -330,6 +336,9 @@ class Session:
             self._on_progress()
         if self._spans is not None:
             self._spans.send_commit(began, lambda: self.counts)
+
+    async def _end_transaction(self, positions: Mapping[TopicPartition, Position]) -> None:
+        await self._sink.commit(positions, self._check)
 
     async def _finish_open(self) -> None:
         """Send the rest of each set of batches that is only partly sent.
@@ -374,12 +383,15 @@ class Session:
                 self._on_progress()
         idle = time.monotonic() - self._moved
         if idle > self._limits.stall_seconds:
-            waiting = [f"{p.source} at offset {p.fetch_offset} of {p.end}" for p in self.partitions if not p.done]
-            raise GaveUpError(
-                f"no progress for {idle:.0f} s: {', '.join(waiting[:5])}. The source may have lost records since the "
-                "plan was made, an open transaction may be blocking them, or the target may not be accepting writes. "
-                "If the source reads the records from remote storage, increase its remote.fetch.max.wait.ms"
-            )
+            raise self._explain_stall(idle)
+
+    def _explain_stall(self, idle: float) -> GaveUpError:
+        waiting = [f"{p.source} at offset {p.fetch_offset} of {p.end}" for p in self.partitions if not p.done]
+        return GaveUpError(
+            f"no progress for {idle:.0f} s: {', '.join(waiting[:5])}. The source may have lost records since the "
+            "plan was made, an open transaction may be blocking them, or the target may not be accepting writes. "
+            "If the source reads the records from remote storage, increase its remote.fetch.max.wait.ms"
+        )
 
     def _note_fetching_ended(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or (error := task.exception()) is None:

@@ -585,6 +585,7 @@ def _raise_for(part: ProducedPartition, place: TopicPartition, outbox: Outbox, b
     if part.error == _CORRUPT:
         raise DamagedError(f"{place}: Kafka reports that a batch is corrupt")
     if (refused := explain_refused_batch(part.error, part.message, place, outbox.describe(batch))) is not None:
+        outbox.is_refused = True
         raise RefusedError(refused)
     raise_session_error(part.error, f"producing to {place}")
 

@@ -48,6 +48,8 @@ class Outbox(ABC):
     """Bytes that are queued, or taken and not yet written."""
     open: bool = False
     """Whether a set of batches routed to several partitions is only partly sent. No commit is possible then."""
+    is_refused: bool = False
+    """Whether the target has rejected the records of a batch."""
 
     @property
     def done(self) -> bool:
@@ -121,6 +123,8 @@ class PartitionCopy(Outbox):
     note: RestoreNote = NO_NOTE
     """The source's last note, which is committed with the position. ``reported_note`` is the one that was."""
     reported_note: RestoreNote = NO_NOTE
+    map_offsets: Callable[[Sequence[int], int], None] | None = None
+    """Receives the source offsets of each written batch, and the target offset of its first record."""
 
     @property
     def end(self) -> int:
@@ -192,6 +196,8 @@ class PartitionCopy(Outbox):
     def note_written(self, batch: OutputBatch, offset: int) -> None:
         if self.bookmarks:
             self.in_target = note_written(self.bookmarks, self.in_target, batch.first_offset, offset, batch.records)
+        if self.map_offsets is not None:
+            self.map_offsets(batch.offsets, offset)
 
     def is_early(self, rhythm: Rhythm | None, now: float) -> bool:
         if rhythm is None:

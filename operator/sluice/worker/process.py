@@ -80,13 +80,21 @@ class Worker:
 
         ``reader`` replaces HTTP as the way to the archive's packs. A restore reads ``restored``, without a grant.
         """
-        if not any(s.shard == shard for s in assignment.slices):
+        self._has_slices = any(s.shard == shard for s in assignment.slices)
+        if not self._has_slices and assignment.standby is None:
             raise BadPlanError(f"the plan has no shard {shard}")
         self._packs: PackReader | None = None
         self._open_archive: Callable[[KafkaSource], ArchiveSource] | None = None
         self._restored = restored
         self._open_restored: Callable[[], BatchSource] | None = None
-        if assignment.archive is not None and assignment.archive.commits:
+        self._open_standby: Callable[[KafkaSink, RateLimit, Callable[[], None]], Session] | None = None
+        if assignment.standby is not None:
+            if restored is None:
+                raise BadPlanError("the plan belongs to a standby, so the worker needs --archive")
+            from sluice.worker.standby.session import StandbySession
+
+            self._open_standby = partial(StandbySession, assignment, shard, restored, {})
+        elif assignment.archive is not None and assignment.archive.commits:
             if restored is None:
                 raise BadPlanError("the plan belongs to a restore, so the worker needs --archive")
             from sluice.worker.restore.source import RestoreSource
@@ -114,7 +122,7 @@ class Worker:
             },
         )
         self._session: Session | None = None
-        self._stopping = False
+        self._stopping = asyncio.Event()
         self._retries = Retries(assignment.limits.stall_seconds)
         self._pipes = None if assignment.source.tls or assignment.target.tls else Pipes()
         self._seen_keys: SeenKeys | None = None
@@ -132,7 +140,7 @@ class Worker:
 
     def stop(self) -> None:
         """Commit and return soon."""
-        self._stopping = True
+        self._stopping.set()
         if self._session is not None:
             self._session.stop()
 
@@ -155,22 +163,14 @@ class Worker:
 
     async def _copy(self) -> Counts | None:
         identity = NOBODY
-        while not self._stopping:
+        if not self._has_slices:  # a standby keeps its number of workers, however few partitions it has
+            await self._stopping.wait()
+        while not self._stopping.is_set():
             live = KafkaSource(BrokerConnections(self._source_settings, "source"), self._pipes)
             archive = None if self._open_archive is None else self._open_archive(live)
             target = BrokerConnections(self._target_settings, "target")
             sink = KafkaSink(target, self._assignment, self._shard, self._rate, identity)
-            self._session = session = Session(
-                self._assignment,
-                self._shard,
-                archive or live if self._open_restored is None else self._open_restored(),
-                sink,
-                self._rate,
-                self._retries.progress,
-                self._seen_keys,
-                self._pointers,
-                self._spans,
-            )
+            self._session = session = self._make_session(archive or live, sink)
             renewal = asyncio.create_task(self._renew(session))
             try:
                 if await session.run():
@@ -189,9 +189,24 @@ class Worker:
                 renewal.cancel()
                 await asyncio.gather(renewal, return_exceptions=True)
             identity = sink.identity
-            if not self._stopping:
+            if not self._stopping.is_set():
                 await self._retries.wait()
         return None
+
+    def _make_session(self, source: BatchSource, sink: KafkaSink) -> Session:
+        if self._open_standby is not None:
+            return self._open_standby(sink, self._rate, self._retries.progress)
+        return Session(
+            self._assignment,
+            self._shard,
+            source if self._open_restored is None else self._open_restored(),
+            sink,
+            self._rate,
+            self._retries.progress,
+            self._seen_keys,
+            self._pointers,
+            self._spans,
+        )
 
     def _source_settings(self) -> ConnectionSettings:
         return connection_settings(self._assignment.source, self._credentials)

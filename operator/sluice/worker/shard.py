@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from sluice.api.choices import Partitioner
 from sluice.kafka.record_errors import PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.kafka.replay_positions import Position
+from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.key_partitioning import KeyPlacement
 from sluice.plan.replay.position.source_target_offset_mapping import MOST_BOOKMARKS
@@ -22,6 +23,8 @@ from sluice.worker.selection.target_partition_choice import KeyRouting, Routing
 
 if TYPE_CHECKING:
     from sluice.worker.deduplication_state import SeenKeys
+
+_NO_END: Final = 2**63 - 1
 
 
 class Shard:
@@ -56,6 +59,8 @@ class Shard:
             topics += [(way.target, way.target_id) for way in redrive.ways]
         else:
             topics = [(route.target, route.target_id) for route in self._assignment.routes]
+        if (standby := self._assignment.standby) is not None:
+            topics.append((OFFSET_MAP_TOPIC, standby.map_topic_id))
         return topics if (dead := self._dead_letters) is None else [*topics, (dead.topic, dead.topic_id)]
 
     def partitions(
@@ -77,7 +82,9 @@ class Shard:
         self, s: Slice, committed_as: TopicPartition, position: Position, ceiling: Ceiling | None
     ) -> PartitionCopy:
         route = self._assignment.routes[s.topic]
-        if not s.start <= position.offset <= s.end:
+        is_standby = self._assignment.standby is not None
+        end = _NO_END if is_standby else s.end
+        if not s.start <= position.offset <= end:
             raise PositionLostError(
                 f"the committed offset of group {self._assignment.group} in {committed_as} is {position.offset}, "
                 f"which is outside the replay's range from {s.start} to {s.end}, so someone must have changed it. "
@@ -85,7 +92,7 @@ class Shard:
                 "starts after those records"
             )
         owner = self._assignment.owner(self._number)
-        if position.offset < s.end:
+        if position.offset < end:
             position.require(owner, committed_as)
         source = TopicPartition(route.source, s.partition)
         rules = self._assignment.rules_of(s)
@@ -104,7 +111,7 @@ class Shard:
             destinations=destinations,
             committed_as=committed_as,
             selection=PartitionSelection(
-                end=s.end,
+                end=end,
                 from_ms=self._assignment.from_ms if s.from_ms is None else s.from_ms,
                 to_ms=self._assignment.to_ms if s.to_ms is None else s.to_ms,
                 max_batch_bytes=route.max_batch_bytes,
@@ -117,6 +124,7 @@ class Shard:
                 epochs=LeaderEpochs(position.offset, position.leader_epoch, self._epochs.get(s, UNKNOWN)),
                 codecs=[codecs.get(to.place.topic) for to in destinations] if codecs else (),
                 ceiling=ceiling,
+                lists_offsets=is_standby,
             ),
             position=position.offset,
             counts=position.counts,

@@ -51,6 +51,10 @@ class MountedArchive:
         self._scans = self._scans or KeyScans(self.options)
         return self._scans
 
+    def drop_scans(self) -> None:
+        """Free the memory of the scans, once all their records are copied."""
+        self._scans = None
+
     async def open(self, archive_id: str) -> ArchiveRepository:
         """The archive with all its present amendments.
 

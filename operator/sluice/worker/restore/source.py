@@ -1,7 +1,7 @@
 """An archive as the `BatchSource` of a restore's worker.
 
-One task walks along the commits for all partitions, and fills their queues; `RestoreSource.read` empties them. Each
-walk takes ranges of offsets and a commit, so the same steps can follow a growing archive.
+One task walks along the commits for all partitions, and fills their queues; `RestoreSource.read` empties them. A
+standby follows a growing archive with the same steps (`worker.standby.source`).
 """
 
 from __future__ import annotations
@@ -79,9 +79,11 @@ class RestoreSource:
     def __init__(self, assignment: Assignment, reading: ArchiveReading, shard: int, archive: MountedArchive) -> None:
         self._archive_id, self._archive = reading.archive_id, archive
         self._partitions: dict[PartitionId, _RestoredPartition] = {}
-        for part, bookmarks in zip(assignment.slices, assignment.bookmarks, strict=True):
+        standby = assignment.standby
+        commits = [reading.commits[part.topic] for part in assignment.slices] if standby is None else standby.commits
+        for part, bookmarks, commit in zip(assignment.slices, assignment.bookmarks, commits, strict=True):
             if part.shard == shard:
-                route, commit = assignment.routes[part.topic], reading.commits[part.topic]
+                route = assignment.routes[part.topic]
                 self._partitions[PartitionId(route.source_id, part.partition)] = _RestoredPartition(
                     TopicPartition(route.source, part.partition), commit, part.start, part.end, bookmarks
                 )
@@ -166,11 +168,13 @@ class RestoreSource:
         """End the session when a key is erased or commits expire, so that all that was read ahead is dropped."""
         while True:
             await asyncio.sleep(_AMENDMENTS_SECONDS)
-            now, before = await self._read_amendments(), self._amendments
-            if (now.erased, now.expiry) != (before.erased, before.expiry):
-                raise DoubtError(
-                    "a key was erased from the archive or commits have expired, so the worker reads the archive again"
-                )
+            self._require_same_records(await self._read_amendments())
+
+    def _require_same_records(self, now: Amendments) -> None:
+        if now is not (before := self._amendments) and (now.erased, now.expiry) != (before.erased, before.expiry):
+            raise DoubtError(
+                "a key was erased from the archive or commits have expired, so the worker reads the archive again"
+            )
 
     async def _read_amendments(self) -> Amendments:
         """The present amendments, by one request if there is no new one."""
@@ -180,29 +184,32 @@ class RestoreSource:
         return catalog.amendments
 
     async def _restore_all(self) -> None:
-        """Restore the newest commit's topics first, which are Sluice's own, and those that need a scan last."""
-        compacted = self._archive.options.compacted
         while True:
-            left = {
-                place: partition
+            left = [
+                place
                 for place, partition in self._partitions.items()
                 if 0 <= partition.offset < partition.end and partition.damage is None
-            }
+            ]
             if left:
-                commit = max(partition.commit for partition in left.values())
-                ranges = {
-                    place: (partition.offset, partition.end)
-                    for place, partition in left.items()
-                    if partition.commit == commit
-                }
-                if plain := {place: span for place, span in ranges.items() if place.topic_id not in compacted}:
-                    await self._copy(plain, commit, {})
-                else:
-                    await self._restore_compacted(ranges, commit, self._archive.get_scans())
+                await self._restore_some(left)
             elif any(partition.damage for partition in self._partitions.values()):
                 await self._retry_damaged()
             else:
                 return
+
+    async def _restore_some(self, left: Sequence[PartitionId]) -> None:
+        """Restore the newest commit's topics first, which are Sluice's own, and those that need a scan last."""
+        compacted = self._archive.options.compacted
+        commit = max(self._partitions[place].commit for place in left)
+        ranges = {
+            place: (partition.offset, partition.end)
+            for place in left
+            if (partition := self._partitions[place]).commit == commit
+        }
+        if plain := {place: span for place, span in ranges.items() if place.topic_id not in compacted}:
+            await self._copy(plain, commit, {})
+        else:
+            await self._restore_compacted(ranges, commit, self._archive.get_scans())
 
     async def _restore_compacted(self, ranges: _Ranges, commit: int, scans: KeyScans) -> None:
         """Take the next step with these ranges: go on with a scan, copy what is scanned, or begin another round."""
@@ -218,7 +225,10 @@ class RestoreSource:
                 self._tell(place, RestoreNote(kept.end, has_too_many_keys=kept.end < ranges[place][1]))
             await self._copy({place: (ranges[place][0], kept.end) for place, kept in scanned.items()}, commit, scanned)
         else:
-            scans.begin_round(ranges, {place: self._partitions[place].tombstones_end for place in ranges})
+            scans.begin_round(ranges, {place: self._find_tombstones_end(place) for place in ranges})
+
+    def _find_tombstones_end(self, place: PartitionId) -> int:
+        return self._partitions[place].tombstones_end
 
     async def _scan(self, scans: KeyScans, commit: int) -> None:
         """Run a round's scans to their ends. Damage is left to the copy, which meets it too."""
@@ -251,17 +261,21 @@ class RestoreSource:
 
     async def _copy(self, ranges: _Ranges, commit: int, kept: Mapping[PartitionId, KeptRecords]) -> None:
         """Queue the batches of these ranges, each up to its end or to damage that isn't allowed."""
+        walk = await self._repository.catalog.walk_for_restore(ranges, commit)
+        await self._copy_walk(walk, {place: end for place, (_, end) in ranges.items()}, kept)
+
+    async def _copy_walk(
+        self, walk: ChunkWalk, ends: Mapping[PartitionId, int], kept: Mapping[PartitionId, KeptRecords]
+    ) -> None:
+        """Queue the batches of a walk's chunks, and then skip the offsets that are still missing before ``ends``."""
         partitions = self._partitions
 
         def queue_batches(batches: JoinedBatches) -> None:
-            partitions[batches.place].queue.append((batches, kept.get(batches.place)))
-            self._queued_bytes += len(batches.data)
-            self._has_news.set()
+            self._queue_batches(batches, kept.get(batches.place))
 
         def is_needed(chunk: Chunk) -> bool:
             return not kept or kept[chunk.place].has_any(chunk.first, chunk.end)
 
-        walk = await self._repository.catalog.walk_for_restore(ranges, commit)
         joiner, flush_at = ChunkJoiner(self._amendments.erased, queue_batches), time.monotonic() + _FLUSH_SECONDS
         async with aclosing(ChunkReader(self._repository, walk, is_needed).read()) as groups:
             async for group in groups:
@@ -273,16 +287,25 @@ class RestoreSource:
                             self._step_over(chunk.place, MissingOffsets(chunk.first), joiner)
                         joiner.add(chunk, partition.offset, part[1])
                         partition.offset = chunk.end
-                if joiner.size >= JOIN_BYTES or time.monotonic() >= flush_at:
+                if joiner.size >= self._join_bytes or time.monotonic() >= flush_at:
                     await _flush_all(joiner)
                     flush_at = time.monotonic() + _FLUSH_SECONDS
                 while self._queued_bytes > _QUEUED_BYTES:
                     self._has_room.clear()
                     await self._has_room.wait()
         await _flush_all(joiner)
-        for place, (_, end) in ranges.items():
+        for place, end in ends.items():
             if partitions[place].damage is None:
                 self._step_over(place, MissingOffsets(end), joiner)
+
+    @property
+    def _join_bytes(self) -> int:
+        return JOIN_BYTES
+
+    def _queue_batches(self, batches: JoinedBatches, kept: KeptRecords | None) -> None:
+        self._partitions[batches.place].queue.append((batches, kept))
+        self._queued_bytes += len(batches.data)
+        self._has_news.set()
 
     def _step_over(self, place: PartitionId, missing: MissingOffsets, joiner: ChunkJoiner) -> None:
         partition = self._partitions[place]

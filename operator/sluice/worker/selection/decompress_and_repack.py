@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -68,6 +69,7 @@ class BatchOpener:
     codecs: Sequence[int | None] = ()
     ceiling: Ceiling | None = None
     select: Callable[[Ints], Mask] | None = None
+    lists_offsets: bool = False
 
     def output_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
         """Batches to write from ``batches``, after which the position is ``following``.
@@ -152,6 +154,9 @@ class BatchOpener:
             now = [int(of[written]) for of in passed]
             left_out, superseded, present = (a - b for a, b in zip(now, counted, strict=True))
             output = OutputBatch(view, count, positions[written], left_out, superseded, present)
+            if self.lists_offsets and count:
+                span = range(positions[written - count], positions[written - 1] + 1)
+                output.offsets = span if len(span) == count else array("q", positions[written - count : written])
             counted = now
             output.problems, position = _sum_between(problems, position, output.next_offset), output.next_offset
             mine = [finding for finding in wrong if columns.offsets[finding[0]] < output.next_offset]

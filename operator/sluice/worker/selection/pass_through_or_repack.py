@@ -112,6 +112,8 @@ class PartitionSelection:
     """The limits for which batches are split."""
     select: Callable[[Ints], Mask] | None = None
     """Selects records by their offsets. The others count as if the partition didn't have them."""
+    lists_offsets: bool = False
+    """Whether to set `OutputBatch.offsets`. Routed batches never have them."""
 
     def output_batches(
         self,
@@ -154,7 +156,8 @@ class PartitionSelection:
                 if group is not None:
                     yield from self._open(group, merge=merge)
                     group = None
-                yield OutputBatch(batch.view, batch.records, following, piped=batch.piped)
+                offsets = range(batch.base_offset, following) if self.lists_offsets else ()
+                yield OutputBatch(batch.view, batch.records, following, piped=batch.piped, offsets=offsets)
             else:
                 if group is not None and not group.takes(batch):
                     yield from self._open(group, merge=merge)
@@ -282,6 +285,7 @@ class PartitionSelection:
             codecs=self.codecs,
             ceiling=self.ceiling,
             select=self.select,
+            lists_offsets=self.lists_offsets,
         )
 
     @property

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -34,6 +35,8 @@ class OutputBatch:
 
     ``pace_seconds``: the time in which the worker's `Ceiling` allows this batch and all that must be committed with it.
     It is 0 for the later ones of those batches, and without a ceiling.
+
+    ``offsets``: the source offset of each of its records, if the selection ``lists_offsets``.
     """
 
     view: memoryview
@@ -56,6 +59,7 @@ class OutputBatch:
     first_offset: int = 0
     piped: Pipe | None = None
     pace_seconds: float = 0.0
+    offsets: Sequence[int] = ()
 
     def load(self) -> None:
         """Move the batch's piped bytes, if any, into ``view``."""

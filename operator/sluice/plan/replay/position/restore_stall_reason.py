@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+_STANDBY: Final = "~"
+"""Separates a standby's fields, which follow the flag for too many keys. Earlier releases only compare that flag with
+"1", so they can still read the rest of the note after a rollback."""
+
 
 class DamagedRange(NamedTuple):
     """The offsets ``[first, end)`` need the object ``name`` of the archive, which is missing or changed."""
@@ -20,11 +24,20 @@ class RestoreNote(NamedTuple):
         scanned: the offset up to which the worker has looked for each key's last record; 0 without such a scan.
         has_too_many_keys: a scan has ended early for lack of memory, so superseded records are restored too.
         damage: the offsets before which the partition has stopped.
+        commit: on a standby, the archive commit through which the partition is copied; 0 while it is being filled.
+        missing: on a standby, the range from the first skipped offset to the end of the last skipped offsets.
+        outdated: the `GapCause` for which a standby's partition has stopped until its topic is filled again.
+        is_refused: the standby's topic has rejected records since ``commit`` last advanced, as a compacted topic does
+            with records that have no key. The worker keeps trying.
     """
 
     scanned: int = 0
     has_too_many_keys: bool = False
     damage: DamagedRange | None = None
+    commit: int = 0
+    missing: tuple[int, int] | None = None
+    outdated: str = ""
+    is_refused: bool = False
 
     def update(self, later: RestoreNote) -> RestoreNote:
         """The ``later`` note. Records that were kept for lack of memory stay in the topic, so that fact stays too."""
@@ -34,16 +47,24 @@ class RestoreNote(NamedTuple):
         """The note in an offset's metadata; empty if it says nothing."""
         if self == NO_NOTE:
             return ""
-        return ",".join(map(str, (self.scanned, int(self.has_too_many_keys), *(self.damage or ()))))
+        flags = str(int(self.has_too_many_keys))
+        if self.commit or self.missing or self.outdated or self.is_refused:
+            fields = flags, self.commit, self.outdated, int(self.is_refused), *(self.missing or ())
+            flags = _STANDBY.join(map(str, fields))
+        return ",".join(map(str, (self.scanned, flags, *(self.damage or ()))))
 
     @classmethod
     def read(cls, text: str) -> RestoreNote:
         """The reverse of `to_text`."""
         if not text:
             return NO_NOTE
-        scanned, has_too_many_keys, *damage = text.split(",", 4)
+        scanned, flags, *damage = text.split(",", 4)
         damaged = DamagedRange(int(damage[0]), int(damage[1]), damage[2]) if damage else None
-        return cls(int(scanned), has_too_many_keys == "1", damaged)
+        if _STANDBY not in flags:
+            return cls(int(scanned), flags == "1", damaged)
+        has_too_many_keys, commit, outdated, is_refused, *skipped = flags.split(_STANDBY)
+        missing = (int(skipped[0]), int(skipped[1])) if skipped else None
+        return cls(int(scanned), has_too_many_keys == "1", damaged, int(commit), missing, outdated, is_refused == "1")
 
 
 NO_NOTE: Final = RestoreNote()

@@ -1,0 +1,220 @@
+"""Reads a standby's offset map to translate the primary's offsets. `plan.standby.offset_map` describes its format."""
+
+from __future__ import annotations
+
+import asyncio
+from bisect import bisect_right, insort
+from collections import defaultdict
+from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass
+from operator import attrgetter
+from typing import Final
+
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.offsets import Topics
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.record_errors import CorruptBatchError
+from sluice.kafka.records.batch import AbortedTransaction, split_batches
+from sluice.kafka.records.committed import walk_batches
+from sluice.kafka.records.records import each_record, key_and_value
+from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.progress import CommittedPosition
+from sluice.plan.standby.offset_map import MappedPartition as MappedPartition
+from sluice.plan.standby.offset_map import MappedRange, OffsetMapPage, OffsetMapRecord, parse_map_record
+
+_PROBE_BYTES: Final = 16 * 1024
+_PAGE_BYTES: Final = 256 * 1024
+_CACHED_RUNS: Final = 200_000
+"""The size of each half of the cache, which is about 5 MB. One call may exceed it by a range for each offset."""
+_RANGE_RUNS: Final = 8
+"""An empty range takes as much memory as so many runs."""
+_RUNS_AHEAD: Final = 64
+"""So many runs after an offset are cached, because a group that is behind needs them next."""
+_FIRST: Final = attrgetter("first")
+
+_SourceOffset = tuple[MappedPartition, int]
+
+
+class OffsetMap:
+    """Translates offsets for one standby. Methods raise `KafkaError` if the map can't be read now.
+
+    The translation of a copied offset never changes, so an offset that stands still is only looked up once.
+    """
+
+    def __init__(self) -> None:
+        self._recent: dict[MappedPartition, list[MappedRange]] = {}
+        self._older: dict[MappedPartition, list[MappedRange]] = {}
+        """The previous ``_recent``. Ranges that aren't used again before that is full are forgotten."""
+        self._recent_runs = 0
+
+    async def translate(
+        self,
+        admin: KafkaAdmin,
+        wanted: Mapping[MappedPartition, Collection[int]],
+        positions: Mapping[MappedPartition, CommittedPosition],
+    ) -> dict[MappedPartition, dict[int, int]]:
+        """For each source offset, find a standby offset whose next record is the first copied one at or after it.
+
+        An offset at or beyond its partition's position becomes the end of what was copied. An offset is left out if its
+        partition has no position, or if its part of the map was lost or trimmed.
+
+        Raises:
+            KafkaUnreachableError: the transaction that committed a position isn't visible in the map yet.
+        """
+        if self._recent_runs > _CACHED_RUNS:
+            self._older, self._recent, self._recent_runs = self._recent, {}, 0
+        found: dict[MappedPartition, dict[int, int]] = {partition: {} for partition in wanted}
+        unknown: dict[int, list[_SourceOffset]] = defaultdict(list)
+        async for partition, offsets in iterate_cooperatively(wanted.items()):
+            if (position := positions.get(partition)) is None:
+                continue
+            for offset in sorted(offsets):
+                if offset >= position.offset or not position.bookmarks:
+                    found[partition][offset] = position.bookmarks[-1] if position.bookmarks else 0
+                elif (target := self._recall(partition, offset)) is not None:
+                    found[partition][offset] = target
+                else:
+                    unknown[partition.shard].append((partition, offset))
+        ahead = min(_RUNS_AHEAD, 1 + _CACHED_RUNS // (1 + sum(map(len, wanted.values()))))
+        for log in await _open_logs(admin, unknown):
+            async with aclosing(log.look_up(unknown[log.place.partition])) as answers:
+                async for (partition, offset), target, within in answers:
+                    found[partition][offset] = target
+                    if self._recall(partition, offset) is None:
+                        self._remember(partition, within.cut(offset, ahead))
+        return found
+
+    async def trim(
+        self,
+        admin: KafkaAdmin,
+        starts: Mapping[MappedPartition, int],
+        positions: Mapping[MappedPartition, CommittedPosition],
+    ) -> None:
+        """Delete the pages before the first one that a source offset from ``starts`` on needs.
+
+        A partition that only has a position keeps all its pages, and one that is in neither argument keeps none.
+        """
+        needed: dict[int, list[_SourceOffset]] = defaultdict(list)
+        for partition in (*starts, *positions):
+            needed[partition.shard].append((partition, starts.get(partition, 0)))
+        for log in await _open_logs(admin, needed):
+            async with aclosing(log.find_pages(needed[log.place.partition])) as pages:
+                first, _, _ = await anext(pages)
+            if first is not None and first > log.start and (errors := await admin.trim({log.place: first}, log.topics)):
+                raise errors[log.place]
+
+    def _recall(self, partition: MappedPartition, offset: int) -> int | None:
+        for cache in (self._recent, self._older):
+            ranges = cache.get(partition, [])
+            at = bisect_right(ranges, offset, key=_FIRST)
+            if at and (target := ranges[at - 1].translate(offset)) is not None:
+                if cache is self._older:
+                    self._remember(partition, ranges[at - 1].cut(offset, _RUNS_AHEAD))
+                return target
+        return None
+
+    def _remember(self, partition: MappedPartition, known: MappedRange) -> None:
+        insort(self._recent.setdefault(partition, []), known, key=_FIRST)
+        self._recent_runs += _RANGE_RUNS + len(known.runs) // 3
+
+
+@dataclass(frozen=True)
+class _MapLog:
+    """The offsets ``[start, end)`` of one partition of the map. An open transaction may follow them."""
+
+    admin: KafkaAdmin
+    topics: Topics
+    place: TopicPartition
+    start: int
+    end: int
+    has_open_transaction: bool
+
+    async def look_up(self, wanted: Sequence[_SourceOffset]) -> AsyncGenerator[tuple[_SourceOffset, int, MappedRange]]:
+        """Yield each copied offset that the map contains, with its translation and the range around it."""
+        async with aclosing(self.find_pages(wanted)) as pages:
+            async for first, end, offsets in pages:
+                page = OffsetMapPage({partition for partition, _ in offsets})
+                if first is not None:
+                    await self._read_while(page.add, first, end, _PAGE_BYTES)
+                async for partition, offset in iterate_cooperatively(offsets):
+                    within = page.ranges.get(partition)
+                    if within is not None and (target := within.translate(offset)) is not None:
+                        yield (partition, offset), target, within
+                    elif end == self.end and self.has_open_transaction:
+                        raise KafkaUnreachableError(f"the workers' last transaction isn't visible in {self.place} yet")
+
+    async def find_pages(
+        self, wanted: Sequence[_SourceOffset]
+    ) -> AsyncGenerator[tuple[int | None, int, Sequence[_SourceOffset]]]:
+        """Yield the bounds of each page that is needed, in ascending order, with the offsets that belong to it.
+
+        Offsets from before the first page have None as the start. All offsets share one binary search, which divides
+        where they are on different sides of a page.
+        """
+        searches: list[tuple[int | None, int, int, Sequence[_SourceOffset]]] = [(None, self.start, self.end, wanted)]
+        tries_last = True  # most groups are in the newest page
+        while searches:
+            # The offsets belong to the page at `first`, unless it is one of those that start in [low, high).
+            first, low, end, offsets = searches.pop()
+            high = end
+            while low < high:
+                middle = max(low, high - 2) if tries_last else (low + high) // 2  # the last offset is a marker
+                record, tries_last = await self._read_first(middle, high), False
+                if record is None:
+                    high = middle
+                elif record.page < low or (head := await self._read_head(record)) is None:
+                    low, tries_last = record.offset + 1, True  # the same page probably fills the rest too
+                else:
+                    earlier = [each for each in offsets if head.starts_after(*each)]
+                    if not earlier:
+                        first, low = head.offset, record.offset + 1
+                        continue
+                    if later := [each for each in offsets if not head.starts_after(*each)]:
+                        searches.append((head.offset, record.offset + 1, end, later))
+                    offsets, high, end = earlier, head.offset, head.offset
+            yield first, end, offsets
+
+    async def _read_head(self, record: OffsetMapRecord) -> OffsetMapRecord | None:
+        head = record if record.starts else await self._read_first(record.page, record.page + 1)
+        return head if head is not None and head.starts else None
+
+    async def _read_first(self, offset: int, end: int) -> OffsetMapRecord | None:
+        return await self._read_while(lambda _: False, offset, end, _PROBE_BYTES)
+
+    async def _read_while(
+        self, accept: Callable[[OffsetMapRecord], bool], offset: int, end: int, size: int
+    ) -> OffsetMapRecord | None:
+        """Pass the committed records of ``[offset, end)`` to ``accept``, and return the first one that it rejects."""
+        while offset < end:
+            sample = (await self.admin.each_sample({self.place: (offset, size)}, self.topics)).all()[self.place]
+            batches = split_batches(memoryview(sample.batches), str(self.place))
+            before, aborted = offset, [AbortedTransaction(*each) for each in sample.aborted]
+            try:
+                for batch, following, has_data in walk_batches(batches, before, end, aborted):
+                    offset = following
+                    if has_data and batch.transactional and batch.records == 1:  # as workers write them
+                        value = key_and_value(next(each_record(batch)).content)[1] or b""
+                        record = parse_map_record(value, self.place.partition, following - 1)
+                        if record is not None and not accept(record):
+                            return record
+                        await asyncio.sleep(0)
+            except CorruptBatchError as error:
+                raise KafkaUnreachableError(f"reading {OFFSET_MAP_TOPIC}: {error}") from error
+            if offset == before:
+                raise KafkaUnreachableError(f"reading {self.place}: the broker returned no records at offset {offset}")
+        return None
+
+
+async def _open_logs(admin: KafkaAdmin, shards: Iterable[int]) -> list[_MapLog]:
+    if not (places := [TopicPartition(OFFSET_MAP_TOPIC, shard) for shard in sorted(shards)]):
+        return []
+    # A broker that has just started may not know the topic yet, so a missing topic is an error and not an empty map.
+    topics = await admin.describe_topics([OFFSET_MAP_TOPIC])
+    starts = await admin.earliest_offsets(places, topics)
+    # In this order, a transaction that ends between the two requests still counts as open.
+    stable = await admin.stable_offsets(places, topics)
+    ends = await admin.latest_offsets(places, topics)
+    return [_MapLog(admin, topics, at, starts[at], stable[at], stable[at] < ends[at]) for at in places]

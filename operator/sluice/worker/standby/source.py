@@ -1,0 +1,244 @@
+"""A growing archive as the `BatchSource` of a standby's worker.
+
+Each partition is first *filled*, which is a restore of its slice. It then *follows* the later commits. Three tasks read
+the archive, so that a long copy never delays the partitions that are up to date: one fills, one follows for partitions
+that are far behind, and one follows for the others. A partition is read by one task at a time.
+
+The source reads ahead of what the session has written. So each `RestoreNote` waits with the offset from which it is
+true, and the session collects it once the partition's position has reached that offset.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import defaultdict, deque
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from sluice.archive.chain import commit_name
+from sluice.concurrent_tasks import run_concurrently
+from sluice.plan.archive.commits import GapCause, PartitionId
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.position.restore_stall_reason import RestoreNote
+from sluice.worker.assignment import ArchiveReading, Assignment
+from sluice.worker.partition import PartitionCopy
+from sluice.worker.restore.join_chunks_across_commits import JOIN_BYTES, ChunkJoiner, JoinedBatches
+from sluice.worker.restore.mounted_archive import MountedArchive
+from sluice.worker.restore.source import RestoreSource
+from sluice.worker.source import MissingOffsets
+from sluice.worker.standby.new_commits import NewCommitsWalk
+
+if TYPE_CHECKING:
+    from sluice.worker.restore.last_record_per_key import KeptRecords
+
+RETRY_SECONDS: Final = 30.0
+"""The pause of a partition after a damaged object, and of a topic after it has rejected records."""
+_POLL_SECONDS: Final = 0.5
+_SEARCH_SECONDS: Final = 60.0
+"""Interval between full searches for the newest commit. Polling for the next number doesn't get past a lost commit."""
+_NEAR_COMMITS: Final = 8
+"""Partitions are read together if they are at most so many commits apart."""
+
+
+class StandbySource(RestoreSource):
+    """Fills and follows a shard's partitions for one session. Call `resume` before the first read."""
+
+    def __init__(
+        self,
+        assignment: Assignment,
+        reading: ArchiveReading,
+        shard: int,
+        archive: MountedArchive,
+        timeline: int,
+        on_note: Callable[[], None],
+    ) -> None:
+        """``on_note`` is called when `deliver_notes` may have something new."""
+        super().__init__(assignment, reading, shard, archive)
+        self._timeline, self._on_note = timeline, on_note
+        self._copies: dict[PartitionId, PartitionCopy] = {}
+        self._notes: dict[PartitionId, RestoreNote] = {}
+        """The note that each partition will have once everything that was read is written."""
+        self._undelivered: dict[PartitionId, deque[tuple[int, RestoreNote]]] = defaultdict(deque)
+        self._paused_until: dict[PartitionId, float] = {}
+        self._following: set[PartitionId] = set()
+        """The partitions of the walks along new commits that are running."""
+        self._walks = self._newest = 0
+        self._foreign: int | None = None
+        self._has_polled = False
+        self._has_work = asyncio.Event()
+
+    def resume(self, copies: Sequence[PartitionCopy], refusals: Mapping[TopicPartition, float]) -> None:
+        """Continue from the committed notes. ``refusals`` are the times at which partitions last rejected records."""
+        recent = {place: at for place, at in refusals.items() if time.monotonic() < at + RETRY_SECONDS}
+        paused = {place.topic: at + RETRY_SECONDS for place, at in recent.items()}
+        for copy in copies:
+            place = PartitionId(copy.route.source_id, copy.source.partition)
+            partition = self._partitions[place]
+            self._copies[place], self._notes[place], partition.offset = copy, copy.note, copy.position
+            self._end_fill(place, copy.position)
+            note = self._notes[place]
+            needed = note.commit + 1 if note.commit else partition.commit
+            # One check is enough, because a change of the expiry ends the session.
+            if needed < self._amendments.expiry.first_commit_of(place.topic_id) and not note.outdated:
+                self._add_note(place, note._replace(outdated=GapCause.EXPIRED.value))
+            elif copy.source in recent:
+                self._add_note(place, note._replace(is_refused=True))
+            if copy.source.topic in paused:
+                self._paused_until[place] = paused[copy.source.topic]
+
+    @property
+    def is_drained(self) -> bool:
+        """Whether nothing is being read, and the positions have passed everything that was read."""
+        return not self._walks and not self._undelivered
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the bucket responds, and contains nothing that could be copied now."""
+        return self._has_polled and self.is_drained
+
+    def deliver_notes(self) -> None:
+        """Give each of the session's partitions the note that is true at its position.
+
+        Raises:
+            DoubtError: the archive was amended, so chunks that have expired may have been noted as missing.
+        """
+        self._require_same_records(self._repository.catalog.amendments)
+        for place, notes in list(self._undelivered.items()):
+            copy = self._copies[place]
+            while notes and notes[0][0] <= copy.position:
+                copy.note = notes.popleft()[1]
+            if not notes:
+                del self._undelivered[place]
+
+    def _add_note(self, place: PartitionId, note: RestoreNote) -> None:
+        self._notes[place] = note
+        self._undelivered[place].append((self._partitions[place].offset, note))
+        self._on_note()
+
+    async def _restore_all(self) -> None:
+        await run_concurrently(
+            self._poll(),
+            self._work(self._choose_unfilled, self._restore_some),
+            self._work(partial(self._choose_behind, is_far=False), self._follow),
+            self._work(partial(self._choose_behind, is_far=True), self._follow),
+        )
+
+    async def _poll(self) -> None:
+        catalog, searched_at = self._repository.catalog, time.monotonic()
+        while True:
+            if catalog.head is not None and catalog.head.number > self._newest:
+                self._newest = catalog.head.number
+                self._wake_tasks()
+            while self._foreign is None and await self._repository.store.get(commit_name(self._newest + 1)) is not None:
+                self._newest += 1
+                self._wake_tasks()
+            await asyncio.sleep(_POLL_SECONDS)
+            self._has_polled, now = True, time.monotonic()
+            if due := [place for place, until in self._paused_until.items() if until <= now]:
+                for place in due:
+                    del self._paused_until[place]
+                self._wake_tasks()
+            if now - searched_at >= _SEARCH_SECONDS:
+                searched_at = now
+                await catalog.refresh()
+
+    def _wake_tasks(self) -> None:
+        self._has_work.set()
+        self._has_work = asyncio.Event()  # for the tasks that wait from now on
+
+    async def _work(
+        self, choose: Callable[[], list[PartitionId]], copy: Callable[[Sequence[PartitionId]], Awaitable[None]]
+    ) -> None:
+        while True:
+            if not (places := choose()):
+                await self._has_work.wait()
+                continue
+            for place in places:
+                self._partitions[place].damage = None  # its note keeps the damage until the object is read
+            self._walks += 1
+            await copy(places)
+            self._walks -= 1
+            self._wake_tasks()
+
+    @property
+    def _join_bytes(self) -> int:
+        return JOIN_BYTES // self._walks
+
+    # -- filling ------------------------------------------------------------------------------------------------------
+
+    def _choose_unfilled(self) -> list[PartitionId]:
+        unfilled = [place for place, note in self._notes.items() if not note.commit and not note.outdated]
+        if not unfilled:
+            self._archive.drop_scans()
+        return [place for place in unfilled if place not in self._paused_until]
+
+    def _find_tombstones_end(self, place: PartitionId) -> int:
+        """Keep all tombstones, because any group of the primary may have read the values that they delete."""
+        return 0
+
+    def _queue_batches(self, batches: JoinedBatches, kept: KeptRecords | None) -> None:
+        super()._queue_batches(batches, kept)
+        self._end_fill(batches.place, batches.end)
+
+    def _step_over(self, place: PartitionId, missing: MissingOffsets, joiner: ChunkJoiner) -> None:
+        first = self._partitions[place].offset
+        super()._step_over(place, missing, joiner)
+        if (end := self._partitions[place].offset) > first:
+            note = self._notes[place]
+            self._add_note(place, note._replace(missing=(note.missing[0] if note.missing else first, end)))
+            self._end_fill(place, end)
+
+    def _end_fill(self, place: PartitionId, queued: int) -> None:
+        """Let a partition follow if its slice is ``queued`` to the end, even if other slices of the walk are not."""
+        partition = self._partitions[place]
+        if not self._notes[place].commit and queued >= partition.end:
+            partition.offset = queued  # a large chunk is queued before the walk has advanced the offset
+            self._reach(place, partition.commit)
+            self._wake_tasks()
+
+    def _tell(self, place: PartitionId, note: RestoreNote) -> None:
+        if note.damage is not None:
+            self._paused_until[place] = time.monotonic() + RETRY_SECONDS
+        known = self._notes[place]
+        self._add_note(place, known._replace(scanned=note.scanned, damage=note.damage or known.damage))
+
+    # -- following ----------------------------------------------------------------------------------------------------
+
+    @property
+    def _last(self) -> int:
+        return self._newest if self._foreign is None else self._foreign - 1
+
+    def _choose_behind(self, *, is_far: bool) -> list[PartitionId]:
+        """Choose among the partitions that are far behind, or among the others. Those with the least left go first."""
+        last = self._last
+        behind = {
+            place: note.commit
+            for place, note in self._notes.items()
+            if 0 < note.commit < last
+            and (last - note.commit > _NEAR_COMMITS) == is_far
+            and not (note.outdated or place in self._following or place in self._paused_until)
+        }
+        foremost = max(behind.values(), default=0)
+        return [place for place, commit in behind.items() if foremost - commit <= _NEAR_COMMITS]
+
+    async def _follow(self, places: Sequence[PartitionId]) -> None:
+        copied = {place: (self._notes[place].commit, self._partitions[place].offset) for place in places}
+        catalog, options = self._repository.catalog, self._archive.options
+        walk = NewCommitsWalk(catalog, self._timeline, copied, self._last, options.allows_missing)
+        self._following.update(places)
+        await self._copy_walk(walk, walk.ends, {})
+        self._following.difference_update(places)
+        self._foreign = self._foreign or walk.foreign
+        for place in places:
+            if place in walk.outdated:
+                self._add_note(place, self._notes[place]._replace(outdated=walk.outdated[place].value))
+            elif place in walk.ends and self._partitions[place].damage is None:
+                self._reach(place, walk.reached)
+        if not walk.reached:  # the newest commits are lost, so the same walk would be chosen again immediately
+            await asyncio.sleep(_POLL_SECONDS)
+
+    def _reach(self, place: PartitionId, commit: int) -> None:
+        note = self._notes[place]
+        self._add_note(place, RestoreNote(commit=commit, missing=note.missing, outdated=note.outdated))
