@@ -2951,20 +2951,64 @@ spec:
                     type: array
                     description: Confirms a restore without records that are missing from the archive. Copy the entries from
                       `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`),
-                      a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). Entries apply to nothing else,
-                      and intact objects are always restored, so the list can remain in Git.
+                      a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). For a switchover, `topics/<name>`
+                      identifies a topic that isn't archived and remains on the primary. Entries apply to nothing else, and
+                      intact objects are always restored, so the list can remain in Git.
                   parallelism:
                     description: Number of workers. Changes have no effect after the restore has started.
                     maximum: 32
                     minimum: 1
                     type: integer
                     format: int32
+                  follow:
+                    description: Makes the cluster a standby, which keeps copying new records from the archive until you promote
+                      it. You can't turn a restore that has started into a standby, or a standby into a restore.
+                    type: boolean
+                  promote:
+                    description: Makes the standby the primary. Removing this field cancels a switchover that hasn't finished.
+                      After the promotion, the field has no effect.
+                    properties:
+                      mode:
+                        description: '`Switchover` closes the primary first, and loses nothing. `Failover` needs nothing from
+                          the primary, and loses the records that weren''t archived yet.'
+                        enum:
+                        - Switchover
+                        - Failover
+                        type: string
+                      standbyId:
+                        description: The value of `status.restore.standby.id`. The request applies only to the standby with
+                          this id, so it does no harm if it remains in Git and the cluster is created again.
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      reason:
+                        maxLength: 500
+                        minLength: 1
+                        type: string
+                        description: The reason for the audit log, such as the number of an incident. Required for a failover.
+                      clientsStopped:
+                        description: Confirms that you have stopped all clients of the primary. Required for a switchover
+                          if Sluice can't close the primary with ACLs.
+                        type: boolean
+                    required:
+                    - mode
+                    - standbyId
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'a failover can lose records, so it needs a reason for the audit log: set reason'
+                      rule: self.mode != 'Failover' || has(self.reason)
+                    - message: 'clientsStopped applies only to a switchover: remove it'
+                      rule: self.mode == 'Switchover' || !has(self.clientsStopped) || !self.clientsStopped
                 required:
                 - archive
                 type: object
                 x-kubernetes-validations:
                 - message: 'allowOlderThan confirms the choice of an older restore point: set time too, or remove allowOlderThan'
                   rule: '!has(self.allowOlderThan) || has(self.time)'
+                - message: 'a standby always follows the newest records: remove time, or remove follow'
+                  rule: '!has(self.time) || !has(self.follow) || !self.follow'
+                - message: 'only a standby can be promoted: set follow: true, or remove promote'
+                  rule: '!has(self.promote) || (has(self.follow) && self.follow)'
               retention:
                 description: Retention classes, which define how long topics keep records.
                 properties:
@@ -4338,6 +4382,123 @@ spec:
                     items:
                       type: string
                     type: array
+                  standby:
+                    description: The state of the standby, if `spec.restoreFrom.follow` is set.
+                    properties:
+                      id:
+                        description: Id of this standby, for `spec.restoreFrom.promote.standbyId`.
+                        type: string
+                      state:
+                        description: '`Filling`: at least one topic is being copied from its start. `Following`: all topics
+                          are filled, and receive new records. `SwitchingOver`: the primary is closing, and you can still
+                          cancel. `Promoting`: a failover is in progress, or a switchover is taking its last steps and can
+                          no longer be cancelled. `Promoted`: this cluster is the primary.'
+                        enum:
+                        - Filling
+                        - Following
+                        - SwitchingOver
+                        - Promoting
+                        - Promoted
+                        type: string
+                      primaryKafkaId:
+                        description: Id of the Kafka cluster that this standby follows, or has replaced.
+                        type: string
+                      timeline:
+                        description: Number of the archive generation that this standby follows.
+                        type: integer
+                        format: int64
+                      completeUntil:
+                        type: string
+                        description: The filled topics contain all records that the primary had committed by this time.
+                      delaySeconds:
+                        type: integer
+                        description: Age of `completeUntil` when the status was written. A disaster at that moment would have
+                          lost at most the records of that many seconds.
+                        format: int64
+                      groupsTime:
+                        type: string
+                        description: Time of the restore point from which the consumer groups' offsets were last set.
+                      filling:
+                        items:
+                          type: string
+                        type: array
+                        description: The first 100 topics that are being filled.
+                      switchoverBlockers:
+                        items:
+                          type: string
+                        type: array
+                        description: The reasons why a switchover wouldn't start now. Not set if it would.
+                      failoverBlockers:
+                        items:
+                          type: string
+                        type: array
+                        description: The reasons why a failover wouldn't finish now. Not set if it would.
+                      stopClientsBecause:
+                        type: string
+                        description: The reason why Sluice can't close the primary. If it is set, a switchover requires `clientsStopped`.
+                      promotion:
+                        description: The kind of promotion that is in progress, or that has finished.
+                        enum:
+                        - Switchover
+                        - Failover
+                        type: string
+                      previousPrimary:
+                        description: After the promotion, the state of the cluster that was the primary.
+                        properties:
+                          state:
+                            description: '`Closed` if its operator has confirmed that it rejects writes, and otherwise `MayBeOpen`.'
+                            enum:
+                            - MayBeOpen
+                            - Closed
+                            type: string
+                          message:
+                            description: What is known about the previous primary, and what you have to do.
+                            type: string
+                          strandedOffsets:
+                            type: integer
+                            description: Number of offsets that only the previous primary has. Not set until its operator
+                              has counted them.
+                            format: int64
+                          stranded:
+                            items:
+                              description: Offsets of the previous primary whose records the new primary doesn't have.
+                              properties:
+                                topic:
+                                  description: Name of the topic.
+                                  type: string
+                                partition:
+                                  description: Number of the partition.
+                                  type: integer
+                                  format: int64
+                                start:
+                                  description: The first missing offset.
+                                  type: integer
+                                  format: int64
+                                end:
+                                  description: The offset after the last missing one.
+                                  type: integer
+                                  format: int64
+                              required:
+                              - topic
+                              - partition
+                              - start
+                              - end
+                              type: object
+                            type: array
+                            description: The first 100 ranges of these offsets.
+                        required:
+                        - state
+                        - message
+                        type: object
+                      hasRestorePoint:
+                        type: boolean
+                        description: After the promotion, whether the archive contains a restore point of this cluster.
+                    required:
+                    - id
+                    - state
+                    - primaryKafkaId
+                    - timeline
+                    type: object
                 required:
                 - phase
                 type: object

@@ -75,6 +75,11 @@ class Reason(StrEnum):
     REASSIGNMENT_BLOCKED = "ReassignmentBlocked"
     RESTORING = "Restoring"
     RESTORE_BLOCKED = "RestoreBlocked"
+    FOLLOWING = "Following"
+    PROMOTING = "Promoting"
+    STANDBY = "Standby"
+    SWITCHING_OVER = "SwitchingOver"
+    DEMOTED = "Demoted"
     # Topic
     PARTITION_DECREASE = "PartitionDecrease"
     PARTITION_INCREASE_REFUSED = "PartitionIncreaseRefused"

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, cel, omit_default, rules
 from sluice.api.replay_approval import ReplayApproval
+from sluice.api.standby import Promotion, StandbyStatus
 
 MOST_LISTED_TOPICS: Final = 100
 _ENTRY: Final = r"^(packs/[^/]+/|[^ ]*[^/ ])$"
@@ -28,7 +29,15 @@ class RestoreFrom(Model):
         cel(
             "!has(self.allowOlderThan) || has(self.time)",
             "allowOlderThan confirms the choice of an older restore point: set time too, or remove allowOlderThan",
-        )
+        ),
+        cel(
+            "!has(self.time) || !has(self.follow) || !self.follow",
+            "a standby always follows the newest records: remove time, or remove follow",
+        ),
+        cel(
+            "!has(self.promote) || (has(self.follow) && self.follow)",
+            "only a standby can be promoted: set follow: true, or remove promote",
+        ),
     )
 
     archive: RestoredArchive = Field(description="The Archive that specifies the bucket and the root key.")
@@ -42,7 +51,7 @@ class RestoreFrom(Model):
     allow_missing: list[Annotated[str, Field(min_length=1, max_length=200, pattern=_ENTRY)]] | None = Field(
         default=None,
         max_length=2000,
-        description="Confirms a restore without records that are missing from the archive. Copy the entries from `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`), a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). Entries apply to nothing else, and intact objects are always restored, so the list can remain in Git.",
+        description="Confirms a restore without records that are missing from the archive. Copy the entries from `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`), a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). For a switchover, `topics/<name>` identifies a topic that isn't archived and remains on the primary. Entries apply to nothing else, and intact objects are always restored, so the list can remain in Git.",
     )
     parallelism: int = Field(
         default=1,
@@ -50,6 +59,15 @@ class RestoreFrom(Model):
         le=32,
         description="Number of workers. Changes have no effect after the restore has started.",
         json_schema_extra=omit_default(),
+    )
+    follow: bool = Field(
+        default=False,
+        description="Makes the cluster a standby, which keeps copying new records from the archive until you promote it. You can't turn a restore that has started into a standby, or a standby into a restore.",
+        json_schema_extra=omit_default(),
+    )
+    promote: Promotion | None = Field(
+        default=None,
+        description="Makes the standby the primary. Removing this field cancels a switchover that hasn't finished. After the promotion, the field has no effect.",
     )
 
 
@@ -131,4 +149,7 @@ class RestoreStatus(Model):
     warnings: list[str] = Field(
         default_factory=list,
         description="Ways in which the restored cluster differs from the original cluster, such as gaps.",
+    )
+    standby: StandbyStatus | None = Field(
+        default=None, description="The state of the standby, if `spec.restoreFrom.follow` is set."
     )

@@ -129,6 +129,31 @@ async def commit_starts(
             await transactions.positions(starts)
 
 
+async def reset_positions(
+    admin: KafkaAdmin,
+    fence: Callable[[], None],
+    run: str,
+    shards: int,
+    starts: Mapping[int, Mapping[TopicPartition, int]],
+) -> None:
+    """Commit start offsets, by shard, in place of any positions that a deleted topic of the same name has left.
+
+    All ``shards`` are fenced first, since a partition of that topic may have belonged to any of them.
+
+    Raises:
+        KafkaUnreachableError: the commit may or may not have happened; a retry is safe.
+    """
+    async with _as_worker(admin, fence, run) as become:
+        fenced = [await become(shard) for shard in range(shards)]
+        for shard, offsets in starts.items():
+            transactions = fenced[shard]
+            await transactions.commit_positions({at: Position(start, NOTHING) for at, start in offsets.items()})
+            fence()
+            await transactions.end()
+            # Wait until the commit is visible: an earlier read would take the positions for lost.
+            await transactions.positions(offsets)
+
+
 async def renew_positions(
     admin: KafkaAdmin, fence: Callable[[], None], run: str, shards: Mapping[int, Collection[TopicPartition]]
 ) -> None:

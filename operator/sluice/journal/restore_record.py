@@ -20,9 +20,19 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.restore.frozen_plan import RestorePlan
 
+STANDBY_KEY: Final = b"standby"
+"""The key of a standby's record, which is in the same topic."""
 _CONFIG: Final = (("cleanup.policy", "compact"),)
 _PART_BYTES: Final = 400_000
-_ADDED_TO_STATUS: Final = ("bytes", "total_bytes", "largest_topics", "bytes_per_second", "seconds_left", "missing")
+_ADDED_TO_STATUS: Final = (
+    "bytes",
+    "total_bytes",
+    "largest_topics",
+    "bytes_per_second",
+    "seconds_left",
+    "missing",
+    "standby",
+)
 """Release 0.3.0 refuses a status with other fields than its own, so these are stored beside the status."""
 
 
@@ -68,11 +78,16 @@ def decode_record(data: bytes) -> RestoreRecord:
     return _RECORD.validate_python(document)
 
 
+def open_record_topic(admin: KafkaAdmin, fence: Callable[[], None]) -> InternalTopic:
+    """The topic with the record of a restore or a standby."""
+    return InternalTopic(admin, fence, RECORD_TOPIC, _CONFIG)
+
+
 class RestoreRecords:
     """The topic with the record. Only the leading operator writes to it."""
 
     def __init__(self, admin: KafkaAdmin, fence: Callable[[], None]) -> None:
-        self._topic = InternalTopic(admin, fence, RECORD_TOPIC, _CONFIG)
+        self._topic = open_record_topic(admin, fence)
 
     async def read(self) -> RestoreRecord | None:
         """The record of the latest stage; None if no restore has begun in this Kafka.
@@ -81,7 +96,7 @@ class RestoreRecords:
             KafkaError: it can't be read now.
             ValueError: it is malformed.
         """
-        values = {key: value or b"" for key, value in await self._topic.read()}
+        values = {key: value or b"" for key, value in await self._topic.read(lambda key, _: key != STANDBY_KEY)}
         for stage in reversed(RestoreStage):
             if (parts := values.get(stage.encode())) is not None:
                 return decode_record(b"".join(values.get(key, b"") for key in parts.split()))

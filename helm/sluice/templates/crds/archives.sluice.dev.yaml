@@ -1052,6 +1052,85 @@ spec:
                 type: string
                 description: Set to `erase` or `rekey` while a Job is rewriting records. No record data is deleted during
                   that time.
+              handover:
+                description: The state of this cluster as a primary. Only set if a standby follows the archive.
+                properties:
+                  stage:
+                    description: '`Open`: no promotion is in progress. `Requested`: a switchover is waiting to start. `Closing`:
+                      the cluster rejects writes, and its last records are being archived. `Closed`: the standby is copying
+                      these records. `Promoted`: a standby has replaced this cluster.'
+                    type: string
+                  message:
+                    description: What is happening, and what you have to do.
+                    type: string
+                  standbys:
+                    description: The MessagingClusters that follow the archive, as `namespace/name`.
+                    items:
+                      type: string
+                    type: array
+                  id:
+                    type: string
+                    description: Id of the promotion. To cancel a switchover from this side, set the `sluice.dev/cancel-switchover`
+                      annotation to this value.
+                  mode:
+                    description: The kind of promotion.
+                    enum:
+                    - Switchover
+                    - Failover
+                    type: string
+                  newPrimary:
+                    type: string
+                    description: The standby that is promoted, as `namespace/name` of the MessagingCluster in its own Kubernetes
+                      cluster.
+                  newPrimaryKafkaId:
+                    type: string
+                    description: Id of that standby's Kafka cluster.
+                  strandedOffsets:
+                    type: integer
+                    description: After the promotion, the number of offsets that the new primary doesn't have, including transaction
+                      markers and aborted records. Not set until Sluice has counted them.
+                    format: int64
+                  strandedPartitions:
+                    type: integer
+                    description: Number of partitions with such offsets.
+                    format: int64
+                  stranded:
+                    items:
+                      description: Offsets of the previous primary whose records the new primary doesn't have.
+                      properties:
+                        topic:
+                          description: Name of the topic.
+                          type: string
+                        partition:
+                          description: Number of the partition.
+                          type: integer
+                          format: int64
+                        start:
+                          description: The first missing offset.
+                          type: integer
+                          format: int64
+                        end:
+                          description: The offset after the last missing one.
+                          type: integer
+                          format: int64
+                      required:
+                      - topic
+                      - partition
+                      - start
+                      - end
+                      type: object
+                    type: array
+                    description: These offsets, with one range for each partition. The list is truncated at 500 kB.
+                  compacted:
+                    items:
+                      type: string
+                    type: array
+                    description: The compacted topics in `stranded`. Their replay has to skip keys that the new primary has
+                      newer values for.
+                required:
+                - stage
+                - message
+                type: object
             type: object
             default:
               observedGeneration: -1

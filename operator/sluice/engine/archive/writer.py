@@ -21,7 +21,7 @@ from sluice.engine.workers.credentials import WorkerCredentials, revoke_workers
 from sluice.engine.workers.jobs import WorkerJobs, delete_worker_job, explain_refusals, find_worker_job
 from sluice.engine.workers.listener_choice import AccessRoutes, find_routes
 from sluice.engine.workers.pods import list_worker_pods
-from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
+from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet, epoch_of_digest
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
@@ -245,8 +245,8 @@ class ArchiveWriters:
             lock=spec.lock.value if spec.lock else None,
         ).to_json()
         digest = sha256(assignment)
-        program = manifests.writer_program(objects, _epoch_of(digest), digest, spec.storage.secret_name)
-        return WorkerPlan(assignment, 1, _epoch_of(digest), program)
+        program = manifests.writer_program(objects, epoch_of_digest(digest), digest, spec.storage.secret_name)
+        return WorkerPlan(assignment, 1, epoch_of_digest(digest), program)
 
     async def _run_job(self, workers: WorkerSet, plan: WorkerPlan, state: _WriterState) -> None:
         kube, objects, now = self._context.kube, workers.objects, self._context.clock()
@@ -262,7 +262,7 @@ class ArchiveWriters:
             has_failed = worker_state(found, ()).failure is not None
             if not manifests.runs_program(found, self._context.settings.operator_image, plan.program):
                 if digest is not None and digest != sha256(plan.assignment):
-                    await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(_epoch_of(digest)))
+                    await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(epoch_of_digest(digest)))
                 await delete_worker_job(kube, objects)
             elif not running and (abs(now - ended) >= _RESTART_AFTER if ended else has_failed):
                 await delete_worker_job(kube, objects)
@@ -278,11 +278,6 @@ class ArchiveWriters:
 
 def _list_days(first: datetime, number: int) -> list[str]:
     return [f"{first + timedelta(days=ahead):%Y-%m-%d}" for ahead in range(number)]
-
-
-def _epoch_of(digest: str) -> int:
-    """Each assignment has a ConfigMap of its own, since kubelets cache them by name."""
-    return int(digest[:7], 16)
 
 
 def _find_failure(

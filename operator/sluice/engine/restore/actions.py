@@ -29,6 +29,7 @@ from sluice.engine.restore.worker_setup import RestoreWorkers
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.standby.reconciler import Standbys
 from sluice.engine.workers.jobs import find_worker_job
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
@@ -71,6 +72,7 @@ class RestoreActions:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._workers = RestoreWorkers(context)
+        self.standbys = Standbys(context)
         self._idle_positions = IdlePositionKeeper()
         self._known: dict[Key, _KnownRestore] = {}
         self._steps: Mapping[RestoreAction, _Step] = {
@@ -83,6 +85,8 @@ class RestoreActions:
             RestoreAction.COPY: self._copy,
             RestoreAction.COMPLETE: partial(self._end, is_abandoned=False),
             RestoreAction.ABANDON: partial(self._end, is_abandoned=True),
+            RestoreAction.FOLLOW: self._follow,
+            RestoreAction.ABANDON_STANDBY: self._abandon_standby,
             RestoreAction.SHOW_LOST: self._show_lost,
             RestoreAction.SHOW_RESULT: self._show_result,
         }
@@ -92,6 +96,7 @@ class RestoreActions:
         self._known.pop(key, None)
         self._workers.forget(key)
         self._idle_positions.forget(key)
+        self.standbys.forget(key)
 
     def forget_record(self, key: Key) -> RestoreRecord | None:
         """Have the record read again, as after any error. Returns it, if the restore has begun."""
@@ -114,7 +119,11 @@ class RestoreActions:
         if known is not None and known.record.plan.kafka_id == current.kafka_id:
             return _STATES[known.record.stage]
         self._known.pop(current.cluster.key, None)
+        if self.standbys.is_known(current):
+            return RestoreState.STANDBY
         if (record := await RestoreRecords(current.admin, self._context.fence).read()) is None:
+            if await self.standbys.read_record(current):
+                return RestoreState.STANDBY
             return find_state_without_record(current.cluster.status.restore)
         self._known[current.cluster.key] = _KnownRestore(record)
         return _STATES[record.stage]
@@ -139,7 +148,10 @@ class RestoreActions:
         await self._remove_former_workers(current)
         if not current.is_ready:
             return RestoreReport(current.cluster.status.restore)
-        planned = await plan_restore(current, current.restore_from)
+        spec = current.restore_from
+        planned = await self.standbys.start(current) if spec.follow else await plan_restore(current, spec)
+        if planned is None:
+            return RestoreState.STANDBY
         if isinstance(planned, RestoreStatus):
             return RestoreReport(planned, is_blocked=planned.phase is RestorePhase.PENDING)
         await require_unchanged(self._context, current.cluster)
@@ -189,7 +201,7 @@ class RestoreActions:
     async def _end(self, current: RestorePass, *, is_abandoned: bool) -> RestoreState | RestoreReport:
         record = self._known[current.cluster.key].record
         await require_unchanged(self._context, current.cluster)
-        await self._workers.stop(current, record.plan)
+        await self._workers.stop(current, record.plan, sorted({place.topic for place in record.plan.ranges}))
         positions = await read_positions(current.admin, current.run_name, require_stable=True)
         found = await current.admin.describe_topics([topic.name for topic in record.plan.topics])
         existing = {name: topic for name, topic in found.items() if record.topic_ids.get(name, topic.id) == topic.id}
@@ -212,6 +224,13 @@ class RestoreActions:
         )
         await audit_restore_end(current, record, result)
         return await self._write_record(current, replace(record, stage=RestoreStage.ENDED, status=result))
+
+    async def _follow(self, current: RestorePass) -> RestoreState | RestoreReport:
+        result = await self.standbys.advance(current)
+        return result if isinstance(result, RestoreReport) else await self._write_record(current, result)
+
+    async def _abandon_standby(self, current: RestorePass) -> RestoreState:
+        return await self._write_record(current, await self.standbys.abandon(current))
 
     async def _show_lost(self, current: RestorePass) -> RestoreReport:
         known = self._known[current.cluster.key]

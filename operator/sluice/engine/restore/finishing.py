@@ -15,6 +15,7 @@ from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import apply_final_settings
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.holds import all_held_topics
+from sluice.engine.standby.revocations import follow_revocations
 from sluice.engine.user.acls_and_quotas import set_placeholder
 from sluice.journal import audit, ledger
 from sluice.journal.audit_entries import AuditEntry, AuditFact
@@ -38,6 +39,7 @@ from sluice.plan.restore.progress import (
 from sluice.plan.restore.superseded import warn_of_superseded
 from sluice.plan.restore.targets import warn_of_further_gaps
 from sluice.plan.restored_topics import RestoredTopics
+from sluice.plan.standby.started import is_standby
 from sluice.plan.text import join_some, name_items
 from sluice.plan.times import format_ms
 from sluice.plan.user.acl_and_quota_changes import ObservedUser
@@ -50,7 +52,18 @@ _TAIL: Final = 4
 async def require_no_other_writer(
     current: RestorePass, existing: Mapping[str, TopicDescription], positions: Positions
 ) -> None:
-    """Raise `UserError` if somebody else has written to a target: as an idempotent producer, or after the workers.
+    """Raise `UserError` if somebody else has written to a target."""
+    if mixed := await find_other_writers(current, existing, positions):
+        raise block_restore(
+            f"another producer has written to {join_some(sorted(map(str, mixed)))} during the restore. Stop that"
+            " producer"
+        )
+
+
+async def find_other_writers(
+    current: RestorePass, existing: Mapping[str, TopicDescription], positions: Positions
+) -> set[TopicPartition]:
+    """The partitions to which somebody else has written: as an idempotent producer, or after the workers.
 
     Sluice itself writes to its journal before the restore ends.
     """
@@ -76,11 +89,7 @@ async def require_no_other_writer(
         if not transaction.transactional_id.startswith(current.run_name)
     }
     mixed |= {at for at, of in (await admin.describe_producers(list(ends))).items() if has_other_producer(of, others)}
-    if mixed:
-        raise block_restore(
-            f"another producer has written to {join_some(sorted(map(str, mixed)))} during the restore. Stop that"
-            " producer"
-        )
+    return mixed
 
 
 async def finish_restore(
@@ -102,15 +111,16 @@ async def finish_restore(
 
     topics = [topic for topic in plan.topics if topic.name in existing]
     restored = list_restored_topics(plan, {name: topic.id for name, topic in existing.items()}, record.status)
-    await run("restore revocations and holds", _restore_markers(current, plan))
+    await run("restore revocations and holds", _restore_markers(current, record))
     await run("update the ledger", _update_ledger(current, plan, restored, positions))
     await run("look for deletion windows", _warn_of_windows(current, topics))
-    await run("set the groups' offsets", _commit_groups(current, translate_groups(plan, positions, existing)))
+    await run("set the groups' offsets", commit_restored_groups(current, translate_groups(plan, positions, existing)))
     await run("apply the topics' settings", apply_final_settings(current, topics, existing))
     return warnings
 
 
-async def _commit_groups(current: RestorePass, groups: Mapping[str, Mapping[TopicPartition, int]]) -> None:
+async def commit_restored_groups(current: RestorePass, groups: Mapping[str, Mapping[TopicPartition, int]]) -> None:
+    """Commit these offsets. Raises `KafkaRefusedError` if a group has members."""
     results = await call_each(list(groups), lambda group: current.admin.alter_group_offsets(group, groups[group]))
     for group, error in zip(groups, results, strict=True):
         if isinstance(error, KafkaRefusedError):
@@ -172,11 +182,10 @@ async def _warn_of_windows(current: RestorePass, topics: Sequence[RestoredTopic]
     ]
 
 
-async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]:
+async def _restore_markers(current: RestorePass, record: RestoreRecord) -> list[str]:
     """Record revocations as this kind of cluster does, and guard held topics until their RetentionHolds are back."""
     cluster, admin, external = current.cluster, current.admin, current.cluster.spec.external is not None
-    audited = await current.context.audit.read(admin, [AuditFact.LOGINS_REVOKED])
-    revoked = revocation_and_hold_acls.find_revocations(plan, audited)
+    plan = record.plan
     if not external:
         await protect_internal_topics(admin, (audit.TOPIC, ledger.TOPIC))
     warnings = []
@@ -186,20 +195,23 @@ async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]
             f"{name_items('topic', held, 'are')} under a retention hold, so all records are kept. Apply the"
             " RetentionHold objects again"
         )
+    if record.status.standby is not None or is_standby(cluster):  # its Users already have logins
+        if not external:
+            await admin.create_acls(sorted(revocation_and_hold_acls.choose_hold_acls(plan)))
+        return [*warnings, *await follow_revocations(current, plan)]
+    audited = await current.context.audit.read(admin, [AuditFact.LOGINS_REVOKED])
+    revoked = revocation_and_hold_acls.find_revocations(plan, audited)
     try:
         await admin.create_acls(sorted(revocation_and_hold_acls.choose_acls(plan, revoked, external=external)))
     except KafkaRefusedError as error:
         if error.code not in NO_ACLS:
             raise
-        warnings.append(
-            "this Kafka cluster doesn't support ACLs, so Sluice can't record which passwords from passwordSecretRef"
-            " were revoked"
-        )
+        warnings.append(revocation_and_hold_acls.UNRECORDED_PASSWORDS)
     if external and (logins := sorted(last.successor for last in revoked.values() if login_stem(last.successor))):
         passwords = await admin.describe_passwords(logins)
         for login in logins:
             await set_placeholder(admin, login, ObservedUser(frozenset(), passwords.get(login, {}), {}))
-    if revoked and not (cluster.spec.keys is not None if external else cluster.status.logins):
+    if revoked and not revocation_and_hold_acls.can_revoke(cluster):
         why = (
             f"the credentials of {name_items('user', sorted(revoked))} were revoked, but without spec.keys this "
             "cluster would accept them again if they were restored from a backup. In the MessagingCluster's spec, "
@@ -211,9 +223,14 @@ async def _restore_markers(current: RestorePass, plan: RestorePlan) -> list[str]
     return warnings
 
 
-async def audit_restore_start(current: RestorePass, record: RestoreRecord) -> None:
-    """Write who has asked for the restore and approved it, before anything is restored."""
-    plan, approval, start = record.plan, record.status.approval, record.status.start_time
+async def audit_restore_start(
+    current: RestorePass, record: RestoreRecord, further: Mapping[str, object] | None = None, at: str | None = None
+) -> None:
+    """Write who has asked for the restore and approved it, before anything is restored.
+
+    A standby adds ``further`` details, and its promotion is ``at`` a later time than its start.
+    """
+    plan, approval, start = record.plan, record.status.approval, at or record.status.start_time
     planned = {"archiveId": plan.archive_id, "commit": plan.commit, "requestedBy": record.requested_by}
     entries = [AuditEntry(AuditFact.PLANNED, {**planned, "restore": plan.describe()}, at=start)]
     entries += [
@@ -223,7 +240,7 @@ async def audit_restore_start(current: RestorePass, record: RestoreRecord) -> No
     if approval is not None and (glass := approval.broken_glass) is not None:
         detail = {"by": glass.user, "reason": glass.reason, "brokenAt": glass.at}
         entries.append(AuditEntry(AuditFact.GLASS_BROKEN, detail, at=glass.at))
-    started = {"requestedBy": record.requested_by, "approval": approval and approval.manifest()}
+    started = {"requestedBy": record.requested_by, "approval": approval and approval.manifest(), **(further or {})}
     entries.append(AuditEntry(AuditFact.STARTED, started, at=start))
     entries, cluster = [_name_run(current, record, entry) for entry in entries], current.cluster
     await current.context.audit.write(
@@ -247,4 +264,6 @@ async def audit_restore_end(current: RestorePass, record: RestoreRecord, result:
 def _name_run(current: RestorePass, record: RestoreRecord, entry: AuditEntry) -> AuditEntry:
     """A restore that begins again has the same plan, so its start is part of each entry's id."""
     distinct = f"{entry.distinct} {record.status.start_time}"
-    return replace(entry, run=current.run_name, plan_hash=record.plan.hash, distinct=distinct)
+    return replace(
+        entry, run=current.run_name, plan_hash=record.status.plan_hash or record.plan.hash, distinct=distinct
+    )

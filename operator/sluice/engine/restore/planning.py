@@ -73,8 +73,10 @@ async def _has_audited_others(current: RestorePass) -> bool:
     return False
 
 
-async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord | RestoreStatus:
+async def plan_restore(current: RestorePass, spec: RestoreFrom, plan_hash: str = "") -> RestoreRecord | RestoreStatus:
     """The record with which the restore begins, or the status of one that doesn't begin now.
+
+    A standby passes the ``plan_hash`` for its approvals, since its restore point changes every few seconds.
 
     Raises:
         UserError, WaitingError, ArchiveError, KafkaError: it doesn't begin either, for that reason.
@@ -92,10 +94,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     if (why := frozen_plan.explain_missing_consent(spec, chosen, newest)) is not None:
         return RestoreStatus(phase=RestorePhase.PENDING, message=why, **facts)
     coverage = await read_coverage(catalog, chosen, newest)
-    lifetimes = [
-        TopicLifetime(t.first_commit, t.last_commit, t.timeline, t.name, t.topic_id) for t in await catalog.topics()
-    ]
-    other_ids = find_other_ids(lifetimes, catalog.amendments.timelines)
+    other_ids = await read_other_ids(catalog)
     held = all_held_topics(context.index).within(cluster.key)
     plan = frozen_plan.make_restore_plan(
         archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, other_ids, held
@@ -109,7 +108,7 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
         ],
     )
     names = [topic.name for topic in plan.topics]
-    needed = _apply_policies(current, archive, names)
+    needed = apply_restore_policies(current, archive, names)
     if repeats := warn_of_restored_groups(find_at_most_once_topics(context, cluster, names) if plan.groups else ()):
         plan = replace(plan, warnings=[*plan.warnings, *repeats])
     require_room(plan)
@@ -125,7 +124,15 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
     if obstacles := [why for why in (room.refusal, lacking and lacking.message) if why]:
         message, missing = ". Also, ".join(obstacles), lacking.entries if lacking else None
         return status.model_copy(update={"message": message, "missing": missing})
-    return _approve(current, plan, needed, status)
+    return _approve(current, plan, plan_hash or plan.hash, needed, status)
+
+
+async def read_other_ids(catalog: Catalog) -> dict[str, tuple[str, ...]]:
+    """For each topic id in the archive, the ids that the same topic had before or after restores."""
+    lifetimes = [
+        TopicLifetime(t.first_commit, t.last_commit, t.timeline, t.name, t.topic_id) for t in await catalog.topics()
+    ]
+    return find_other_ids(lifetimes, catalog.amendments.timelines)
 
 
 async def _find_points(
@@ -182,7 +189,7 @@ def _warn_of_archive(
     return warnings
 
 
-def _apply_policies(current: RestorePass, archive: Archive, names: Sequence[str]) -> int:
+def apply_restore_policies(current: RestorePass, archive: Archive, names: Sequence[str]) -> int:
     """The approvals that this cluster and the archived one ask for. Raises `UserError` if a residency forbids it."""
     context, target, needed = current.context, current.cluster, 0
     archived = context.index.resource(cluster_key(archive.spec.cluster_ref, archive.namespace))
@@ -211,13 +218,13 @@ def _describe_plan(plan: RestorePlan, doubts: Sequence[str], facts: Mapping[str,
 
 
 def _approve(
-    current: RestorePass, plan: RestorePlan, needed: int, planned: RestoreStatus
+    current: RestorePass, plan: RestorePlan, plan_hash: str, needed: int, planned: RestoreStatus
 ) -> RestoreRecord | RestoreStatus:
     context, cluster = current.context, current.cluster
-    running = {"phase": RestorePhase.RUNNING, "message": f"restoring {plan.describe()}", "plan_hash": plan.hash}
+    running = {"phase": RestorePhase.RUNNING, "message": f"restoring {plan.describe()}", "plan_hash": plan_hash}
     status = planned.model_copy(update=running)
     named = f"{cluster.name} -n {cluster.namespace}"
-    ruling = decide_approval(named, cluster.annotations, needed, plan.hash, None, RESTORE)
+    ruling = decide_approval(named, cluster.annotations, needed, plan_hash, None, RESTORE)
     if ruling.waits is not None:
         configs = {topic.name: topic.config for topic in plan.topics}
         warnings = [*status.warnings, *warn_of_expiry(plan.topics, configs, context.archives.read_clock_ms())]

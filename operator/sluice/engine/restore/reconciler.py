@@ -14,6 +14,7 @@ from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
 from sluice.engine.restore.actions import RestoreActions
 from sluice.engine.restore.step import RestorePass
@@ -21,7 +22,10 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome
-from sluice.journal.restore_record import RestoreRecords, RestoreStage
+from sluice.engine.standby.metrics import measure_standby
+from sluice.engine.standby.previous_primary import follow_previous_primary
+from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
+from sluice.journal.standby_record import StandbyRecords
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.restore.objects_waiting_for_restore import ENDED, waits_for_restore
@@ -34,8 +38,12 @@ from sluice.plan.restore.state_machine import (
     next_restore_action,
 )
 from sluice.plan.restore.status_messages import report_interruption
+from sluice.plan.standby.status import list_notes_when_ready, report_standby_interruption
+from sluice.plan.text import join_sentences
 
 _AGAIN_SECONDS: Final = 3.0
+_PROMOTING_SECONDS: Final = 1.0
+"""No client can write during a promotion."""
 _PLAN_AGAIN_SECONDS: Final = 15.0
 """While a plan waits for room, consent or approval. A plan of thousands of partitions takes a second to make."""
 _NO_KAFKA: Final = (Reason.KAFKA_UNREACHABLE, Reason.CREATING_NODES)
@@ -70,6 +78,7 @@ class ClusterRestores:
         """Drop what is remembered of a cluster's restore."""
         self._whole.pop(key, None)
         self._actions.forget(key)
+        measure_standby(self._context, key, None)
 
     def hasten(self, key: Key, outcome: Outcome) -> Outcome:
         """The outcome of a cluster's reconciliation, with an early next one while it waits for its restore."""
@@ -79,6 +88,8 @@ class ClusterRestores:
         restore = cluster.status.restore
         has_waiting_plan = restore is not None and restore.commit is not None and restore.start_time is None
         seconds = _PLAN_AGAIN_SECONDS if has_waiting_plan else _AGAIN_SECONDS
+        if _is_promoting(restore):
+            seconds = _PROMOTING_SECONDS
         return Outcome(min(outcome.requeue_after or seconds, seconds))
 
     async def withdraw_unused_key(self, cluster: Cluster) -> None:
@@ -96,7 +107,9 @@ class ClusterRestores:
         action = next_restore_action(state, wish)
         if action is RestoreAction.KEEP_STATUS:
             self._actions.forget(cluster.key)
+            previous = previous and await follow_previous_primary(self._context, cluster, previous)
             if wish is RestoreWish.NONE:
+                measure_standby(self._context, cluster.key, None)
                 return status.model_copy(update={"restore": previous})
             outcome = _RestoreOutcome(previous)
         elif action is RestoreAction.LOOK_FOR_UNFINISHED:
@@ -108,6 +121,7 @@ class ClusterRestores:
             outcome = await self._advance(cluster, status, previous, state)
             self._publish_new_phase(cluster, previous, outcome.restore)
         status = status.model_copy(update={"restore": outcome.restore})
+        measure_standby(self._context, cluster.key, outcome.restore.standby if outcome.restore else None)
         # If the cluster has a problem of its own, its conditions keep reporting that problem.
         return self._show(cluster, status, outcome.reason, stalled=outcome.stalled) if _is_ready(status) else status
 
@@ -125,7 +139,8 @@ class ClusterRestores:
             )
         if not status.cluster_id or not _has_kafka(status):
             await self.withdraw_unused_key(cluster)
-            return _RestoreOutcome(unchanged)
+            why = "the standby's Kafka cluster isn't available"
+            return _RestoreOutcome(unchanged and report_standby_interruption(unchanged, why, self._context.clock()))
         cluster = replace(cluster, status=status.model_copy(update={"restore": previous}))
         try:
             admin = await self._context.clusters.admin_of(cluster.key)
@@ -135,7 +150,7 @@ class ClusterRestores:
             raise
         except (ArchiveError, KafkaRefusedError, KafkaUnreachableError, UserError, WaitingError) as error:
             return await self._handle_interruption(cluster, unchanged, error)
-        return _RestoreOutcome(restore, Reason.RESTORE_BLOCKED if stalled else Reason.RESTORING, stalled)
+        return _RestoreOutcome(restore, Reason.RESTORE_BLOCKED if stalled else _choose_reason(restore), stalled)
 
     async def _handle_interruption(
         self, cluster: Cluster, restore: RestoreStatus | None, error: _RestoreError
@@ -144,6 +159,7 @@ class ClusterRestores:
         reason, message = _explain_error(error)
         stalled = isinstance(error, UserError | KafkaRefusedError | ArchiveError) and reason not in _PASSING
         record = self._actions.forget_record(cluster.key)
+        restore = self._actions.standbys.note_error(cluster.key) or restore
         was_running = restore is not None and restore.phase is RestorePhase.RUNNING
         # Workers that have yet to start keep the key, because the next reconciliation would only create it again.
         if (record is not None or was_running) and reason is not Reason.WORKERS_NOT_STARTED:
@@ -154,7 +170,7 @@ class ClusterRestores:
             if stalled or reason in _PASSING:
                 message = f"{message.rstrip('.')}. {_WAYS_OUT}"
         if restore is not None:
-            restore = report_interruption(restore, message)
+            restore = report_standby_interruption(report_interruption(restore, message), message, self._context.clock())
             if isinstance(error, ArchiveError) and error.blocking_object:
                 restore = restore.model_copy(update={"missing": [error.blocking_object]})
         return _RestoreOutcome(restore, reason, stalled)
@@ -184,8 +200,9 @@ class ClusterRestores:
 
         It has no ``kafka_id``, so the missing ``restoreFrom`` doesn't abandon that restore.
         """
-        record = await RestoreRecords(await self._context.clusters.admin_of(cluster.key), self._context.fence).read()
-        if record is None or record.stage is RestoreStage.ENDED:
+        admin, fence = await self._context.clusters.admin_of(cluster.key), self._context.fence
+        record = await RestoreRecords(admin, fence).read() or await StandbyRecords(admin, fence).read()
+        if record is None or (isinstance(record, RestoreRecord) and record.stage is RestoreStage.ENDED):
             self._whole[cluster.key] = cluster.uid, kafka_id
             return None
         message = (
@@ -200,11 +217,13 @@ class ClusterRestores:
     ) -> MessagingClusterStatus:
         """Change the conditions of a cluster that is ready but for its restore."""
         restore, shown = status.restore, status.conditions
-        if restore is None or restore.phase is RestorePhase.COMPLETED:
+        if restore is None:
             return status
-        if restore.phase in ENDED:
+        if restore.phase in ENDED or reason is Reason.FOLLOWING:
+            notes = list_notes_when_ready(cluster.spec.restore_from, restore)
+            changed = {"reason": reason.value} if reason is Reason.FOLLOWING else {}
             shown = [
-                condition.model_copy(update={"message": f"{condition.message}. {restore.message}"})
+                condition.model_copy(update={**changed, "message": join_sentences([condition.message, *notes])})
                 if condition.type == ConditionType.READY
                 else condition
                 for condition in shown
@@ -231,6 +250,20 @@ def _find_previous_restore(cluster: Cluster, status: MessagingClusterStatus) -> 
     """Return the stored ``status.restore``, unless it is about another Kafka than the one in the new ``status``."""
     previous = cluster.status.restore
     return previous if previous is not None and previous.kafka_id in (None, status.cluster_id) else None
+
+
+def _is_promoting(restore: RestoreStatus | None) -> bool:
+    standby = restore.standby if restore else None
+    return standby is not None and standby.state in (StandbyState.SWITCHING_OVER, StandbyState.PROMOTING)
+
+
+def _choose_reason(restore: RestoreStatus | None) -> Reason:
+    """The reason for a restore that needs nobody's help. A standby is ready while it follows."""
+    if restore is None or restore.standby is None or restore.phase is not RestorePhase.RUNNING:
+        return Reason.RESTORING
+    if _is_promoting(restore):
+        return Reason.PROMOTING
+    return Reason.FOLLOWING if restore.standby.state is StandbyState.FOLLOWING else Reason.RESTORING
 
 
 def _get_ready_condition(status: MessagingClusterStatus) -> Condition:

@@ -52,9 +52,9 @@ class RestorePass:
         """The workers' user name, group id and transactional id prefix."""
         return RESTORE_WORKERS.run_name(self.cluster)
 
-    def describe_workers(self, plan: RestorePlan) -> WorkerSet:
+    def describe_workers(self, plan: RestorePlan, *further_topics: str) -> WorkerSet:
         """The workers, without a pod template. They commit their positions under the targets' names."""
-        names, before = tuple(topic.name for topic in plan.topics), self.cluster.status.restore
+        names, before = (*(topic.name for topic in plan.topics), *further_topics), self.cluster.status.restore
         cluster = WorkerCluster(ClusterReference(name=self.cluster.name), names, names)
         has_started = before is not None and before.percent is not None
         return WorkerSet(

@@ -12,6 +12,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.topic.replication_factor import brokers_for_new_topics
 from sluice.journal import audit
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import SETTING_REFUSED, KafkaError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.kafka_types import NewTopic, TopicDescription
@@ -69,7 +70,8 @@ def _refuses_setting(error: KafkaError | None) -> bool:
     return error is not None
 
 
-def _raise_first(errors: Mapping[str, KafkaError | None]) -> None:
+def raise_first_error(errors: Mapping[str, KafkaError | None]) -> None:
+    """Raise the first error of a request for several topics, if there is one."""
     if (error := next(filter(None, errors.values()), None)) is not None:
         raise error
 
@@ -90,15 +92,29 @@ async def create_targets(current: RestorePass, plan: RestorePlan) -> dict[str, s
             settings = targets.list_running_settings(topic, needed, replicas)
             new.append(NewTopic(topic.name, len(topic.ends), replicas, tuple(settings.items())))
     if changes:
-        _raise_first(await admin.alter_topic_configs(changes))
+        raise_first_error(await admin.alter_topic_configs(changes))
     if new:
-        _raise_first(await admin.create_topics(new))
+        raise_first_error(await admin.create_topics(new))
         existing = await admin.describe_topics([topic.name for topic in plan.topics])
     if late := [topic.name for topic in plan.topics if topic.name not in existing]:
         raise WaitingError(
             Reason.RESTORING, f"Sluice is waiting for the brokers to report the new {name_items('topic', late)}"
         )
     return {name: found.id for name, found in existing.items()}
+
+
+async def find_refused_settings(
+    admin: KafkaAdmin, wanted: Mapping[str, Mapping[str, str | None]]
+) -> set[tuple[str, str]]:
+    """The keys and values that Kafka refuses among the ``wanted`` changes of topics. Nothing is changed."""
+    refused, tried = set[tuple[str, str]](), set[tuple[str, str]]()
+    for name, error in (await admin.alter_topic_configs(wanted, validate_only=True)).items():
+        settings = {(key, value) for key, value in wanted[name].items() if value is not None}
+        for key, value in sorted(settings - tried) if _refuses_setting(error) else ():
+            tried.add((key, value))
+            if _refuses_setting((await admin.alter_topic_configs({name: {key: value}}, validate_only=True))[name]):
+                refused.add((key, value))
+    return refused
 
 
 async def apply_final_settings(
@@ -114,16 +130,9 @@ async def apply_final_settings(
         changes = {t.name: targets.plan_final_changes(t, replicas[t.name], present[t.name], refused) for t in topics}
         return {name: of for name, of in changes.items() if of}
 
-    wanted = list_changes()
-    tried: set[tuple[str, str]] = set()
-    for name, error in (await admin.alter_topic_configs(wanted, validate_only=True)).items():
-        settings = {(key, value) for key, value in wanted[name].items() if value is not None}
-        for key, value in sorted(settings - tried) if _refuses_setting(error) else ():
-            tried.add((key, value))
-            if _refuses_setting((await admin.alter_topic_configs({name: {key: value}}, validate_only=True))[name]):
-                refused.add((key, value))
+    refused |= await find_refused_settings(admin, list_changes())
     changes = list_changes()
-    _raise_first(await admin.alter_topic_configs(changes))
+    raise_first_error(await admin.alter_topic_configs(changes))
     after = await admin.describe_topic_configs({topic.name: list(targets.NEEDED) for topic in topics})
     effective = {}
     for name, config in after.items():

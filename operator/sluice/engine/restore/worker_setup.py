@@ -18,7 +18,7 @@ from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.credentials import WorkerCredentials, revoke_credentials
 from sluice.engine.workers.jobs import WorkerJobs, delete_grant, delete_worker_job, explain_refusals, find_worker_job
-from sluice.engine.workers.listener_choice import find_routes
+from sluice.engine.workers.listener_choice import AccessRoutes, find_routes
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerPlan, WorkerSet
 from sluice.journal.replay_positions import commit_starts, end_transactions
 from sluice.journal.restore_record import RestoreRecord
@@ -94,6 +94,20 @@ def _name_template(message: str) -> str:
     return message.replace("spec.template", "the Archive's spec.template")
 
 
+def explain_worker_failure(message: str) -> str:
+    """The message of failed workers, without the advice that applies only to a ReplayJob."""
+    cause, *remedies = message.rstrip(".").split(". ")
+    return _name_template(". ".join([cause, *(remedy for remedy in remedies if "ReplayJob" not in remedy)]))
+
+
+async def allow_journal_writes(current: RestorePass) -> None:
+    """Let the workers write to Sluice's own topics, which an entry in the audit log may have closed."""
+    if current.cluster.spec.external is None:
+        denials = {acl for topic in JOURNAL for acl in topic_deny_acls(topic, ["Write"])}
+        if closed := denials & await current.admin.describe_acls(EVERYBODY):
+            await current.admin.delete_acls(sorted(closed))
+
+
 @dataclass
 class _PreparedWorkers:
     work: WorkerPlan
@@ -156,28 +170,22 @@ class RestoreWorkers:
             )
         # With the writer's ServiceAccount, which may be the way into the bucket.
         workers = replace(current.describe_workers(plan), template=archive.spec.template)
-        if current.cluster.spec.external is None:  # an entry in the audit log may close the journal at any time
-            denials = {acl for topic in JOURNAL for acl in topic_deny_acls(topic, ["Write"])}
-            if closed := denials & await current.admin.describe_acls(EVERYBODY):
-                await current.admin.delete_acls(sorted(closed))
+        await allow_journal_writes(current)
         prepared = self._prepared.get(key)
         if prepared is None or context.clock() >= prepared.renew_at:
             prepared = self._prepared[key] = await self._prepare(current, record, workers)
         state = await self._jobs.observe(workers, prepared.work)
         if state.failure is not None:
-            cause, *remedies = state.failure[1].rstrip(".").split(". ")
-            why = ". ".join([cause, *(remedy for remedy in remedies if "ReplayJob" not in remedy)])
             raise block_restore(
-                f"{_name_template(why)}. After you have fixed this, delete Job {workers.objects.job}. New workers will"
-                " then continue after the last restored record"
+                f"{explain_worker_failure(state.failure[1])}. After you have fixed this, delete Job"
+                f" {workers.objects.job}. New workers will then continue after the last restored record"
             )
         compacted = choose_compaction_limits(plan, prepared.configs, all_held_topics(context.index).within(key))
         options = RestoreOptions(tuple(sorted(skipped)), compacted, self._count_keys(workers.template))
         await self._access.keep(workers, archive, repository, options)
         if not state.exist:
             await self._jobs.start(workers, prepared.work)
-        delay = self._jobs.pods.explain_delay(key, context.clock(), has_other_cause=False)
-        return _name_template(delay or self._explain_outage(key, positions))
+        return self._explain_delay(key, positions)
 
     async def pause(self, current: RestorePass) -> None:
         """Delete the workers and their copy of the root key. `keep_running` starts new ones."""
@@ -199,6 +207,10 @@ class RestoreWorkers:
         memory = (resources.lay_over(USUAL_WORKER_RESOURCES).limits or {})["memory"]
         return count_trackable_keys(int(parse_quantity(memory) - parse_quantity(LEAST_WORKER_MEMORY)))
 
+    def _explain_delay(self, key: Key, positions: Positions) -> str:
+        delay = self._jobs.pods.explain_delay(key, self._context.clock(), has_other_cause=False)
+        return _name_template(delay or self._explain_outage(key, positions))
+
     def _explain_outage(self, key: Key, positions: Positions) -> str:
         """The cause for which a worker has given up waiting, since the ``positions`` last changed."""
         known, left = self._moved.get(key), {place: (at.offset, at.note) for place, at in positions.items()}
@@ -208,18 +220,13 @@ class RestoreWorkers:
         return f"the workers are retrying: {outage.message}" if outage else ""
 
     async def _prepare(self, current: RestorePass, record: RestoreRecord, workers: WorkerSet) -> _PreparedWorkers:
-        async def connect(_: WorkerCluster) -> KafkaAdmin:
-            return current.admin
-
         await self._jobs.prepare(workers)
         await self._remove_workers_with_grants(workers)
         present = await self._jobs.read_accesses(workers, _EPOCH)
         routes = await find_routes(self._context, workers, present)
         if present not in (None, routes.accesses):
             await self._jobs.remove_for_new_route(workers, _EPOCH)
-        with explain_refusals():
-            granted = await self._credentials.grant(workers, connect, routes)
-            await self._jobs.set_pace(workers, Rates().to_json())
+        renew_at = await self._grant(current, workers, routes)
         settings = BATCH_LIMIT, COMPACTION_LAG, DELETE_RETENTION
         found = await current.admin.describe_topic_configs(dict.fromkeys(record.topic_ids, settings))
         configs = {
@@ -229,7 +236,18 @@ class RestoreWorkers:
         name = f"{current.cluster.namespace}/{current.cluster.name}"
         assignment = build_assignment(record.plan, name, current.run_name, routes.target, record.topic_ids, limits)
         shards = len({part.shard for part in assignment.slices})
-        return _PreparedWorkers(WorkerPlan(encode_assignment(assignment), shards, _EPOCH), granted.renew_at, configs)
+        return _PreparedWorkers(WorkerPlan(encode_assignment(assignment), shards, _EPOCH), renew_at, configs)
+
+    async def _grant(self, current: RestorePass, workers: WorkerSet, routes: AccessRoutes) -> datetime:
+        """Give the workers their credentials and their pace. Returns the time at which to call this again."""
+
+        async def connect(_: WorkerCluster) -> KafkaAdmin:
+            return current.admin
+
+        with explain_refusals():
+            granted = await self._credentials.grant(workers, connect, routes)
+            await self._jobs.set_pace(workers, Rates().to_json())
+        return granted.renew_at
 
     async def _remove_workers_with_grants(self, workers: WorkerSet) -> None:
         """Delete what release 0.3.0 has made for a restore that it began. New workers continue at its positions."""
@@ -244,8 +262,11 @@ class RestoreWorkers:
             await delete_grant(kube, objects)
             await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(_EPOCH - 1))
 
-    async def stop(self, current: RestorePass, plan: RestorePlan) -> None:
-        """Take the workers' rights, delete them, and end their transactions, so that all positions are final."""
+    async def stop(self, current: RestorePass, plan: RestorePlan, written: Collection[str]) -> None:
+        """Take the workers' rights, delete them, and end their transactions in the ``written`` topics.
+
+        Afterwards, all positions are final.
+        """
         kube, objects = self._context.kube, current.describe_workers(plan).objects
         self.forget(current.cluster.key)
         await self.pause(current)
@@ -255,5 +276,4 @@ class RestoreWorkers:
         await kube.delete("v1", "Secret", objects.namespace, objects.secret)
         for name in (objects.plan(_EPOCH - 1), objects.plan(_EPOCH), objects.pace):
             await kube.delete("v1", "ConfigMap", objects.namespace, name)
-        written = sorted({place.topic for place in plan.ranges})
         await end_transactions(current.admin, self._context.fence, current.run_name, plan.parallelism, written)

@@ -126,6 +126,11 @@ class WorkerPlan:
     program: WorkerProgram | None = None
 
 
+def epoch_of_digest(digest: str) -> int:
+    """The ``epoch`` for an assignment that can change. Each needs its own ConfigMap, as kubelets cache them by name."""
+    return int(digest[:7], 16)
+
+
 async def run_on_clusters(clusters: Sequence[WorkerCluster], act: Callable[[WorkerCluster], Awaitable[T]]) -> list[T]:
     """Results of ``act`` on the source and target cluster, run concurrently so that neither delays the other.
 

@@ -27,7 +27,7 @@ from sluice.plan.workers.logins import run_prefix
 NOUN: Final = "restore"
 RESTORE: Final = replace(MESSAGING_CLUSTER, noun=NOUN)
 """The kind on which restores are approved, with the noun that messages about those approvals use."""
-_WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), WRITER_GROUPS)
+WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), WRITER_GROUPS)
 """Their offsets are positions of workers, which mean nothing in another Kafka."""
 CAVEAT: Final = (
     "The records have new offsets, so any offsets that you store outside Kafka now refer to different records. A"
@@ -341,7 +341,7 @@ def _choose_groups(
     groups: dict[str, dict[str, dict[int, int]]] = {}
     strays = set()
     for group, offsets in sorted(point.groups.items()):
-        for archived, offset in () if group.startswith(_WORKERS_GROUPS) else offsets.items():
+        for archived, offset in () if group.startswith(WORKERS_GROUPS) else offsets.items():
             if (place := places.get(archived)) is None:
                 strays.add(group)
             else:

@@ -21,6 +21,8 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.text import describe_partitions, format_count, join_some, name_items
 
 _HOLES: Final = re.compile(r"offsets/(\d{1,18})/[0-9a-f]+")
+LEFT_BEHIND: Final = "topics/"
+"""The prefix of entries for topics that aren't archived, and that a switchover may leave on the primary."""
 _MOST_LISTED: Final = 200
 """Damaged objects in the status. Each partition may wait for another one."""
 
@@ -34,7 +36,8 @@ class MissingConsent(NamedTuple):
 
 def list_allowed_objects(spec: RestoreFrom) -> tuple[str, ...]:
     """The objects and folders that workers pass over if they are damaged."""
-    return tuple(sorted({entry for entry in spec.allow_missing or () if not _HOLES.fullmatch(entry)}))
+    entries = {entry for entry in spec.allow_missing or () if not entry.startswith(LEFT_BEHIND)}
+    return tuple(sorted(entry for entry in entries if not _HOLES.fullmatch(entry)))
 
 
 def name_holes(archive_id: str, commit: int, holes: Collection[ArchiveHole]) -> str:

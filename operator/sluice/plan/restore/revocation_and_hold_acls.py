@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from datetime import datetime
-from typing import Any
+from typing import Any, Final
 
+from sluice.api.objects import Cluster
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.kafka_types import AclBinding
@@ -16,6 +17,11 @@ from sluice.plan.restore.frozen_plan import RestorePlan
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, revocation_acl, revocations_in
 from sluice.plan.user.tokens import cutoff_acl
 from sluice.plan.user.user_provided_password import REVOKED_PASSWORDS
+
+UNRECORDED_PASSWORDS: Final = (
+    "this Kafka cluster doesn't support ACLs, so Sluice can't record which passwords from passwordSecretRef were"
+    " revoked"
+)
 
 
 def find_revocations(plan: RestorePlan, audited: Iterable[Mapping[str, Any]]) -> dict[str, LastRevocation]:
@@ -39,17 +45,32 @@ def list_held_topics(plan: RestorePlan) -> list[str]:
     return [topic.name for topic in plan.topics if topic.config.get(CLEANUP_POLICY) == ""]
 
 
-def choose_acls(plan: RestorePlan, revocations: Mapping[str, LastRevocation], *, external: bool) -> set[AclBinding]:
-    """The ACLs to create. Only Sluice's brokers know logins, and only there is Sluice sure to get past a Deny."""
+def can_revoke(cluster: Cluster) -> bool:
+    """Whether the cluster can keep revoked credentials from being used again."""
+    return bool(cluster.status.logins) if cluster.spec.external is None else cluster.spec.keys is not None
+
+
+def choose_revocation_acls(plan: RestorePlan, *, with_logins: bool) -> set[AclBinding]:
+    """The plan's ACLs about revoked passwords, and for brokers that know logins, about revoked names and tokens."""
     acls = {acl for acl in plan.acls if acl.principal.startswith(REVOKED_PASSWORDS)}
-    if external:
-        return acls
-    for acl in plan.acls:
+    for acl in plan.acls if with_logins else ():
         owner = acl.principal.partition(":")[2]
         if acl == revocation_acl(owner) or (owner.isdecimal() and acl == cutoff_acl(acl.name, int(owner))):
             acls.add(acl)
+    return acls
+
+
+def choose_hold_acls(plan: RestorePlan) -> set[AclBinding]:
+    """The Deny ACLs that protect the plan's held topics."""
+    held = list_held_topics(plan)
+    return cluster_deny_acls().union(*map(topic_deny_acls, held)) if held else set()
+
+
+def choose_acls(plan: RestorePlan, revocations: Mapping[str, LastRevocation], *, external: bool) -> set[AclBinding]:
+    """The ACLs to create. Only Sluice's brokers know logins, and only there is Sluice sure to get past a Deny."""
+    acls = choose_revocation_acls(plan, with_logins=not external)
+    if external:
+        return acls
     for user, last in revocations.items():
         acls |= {revocation_acl(user), last_revocation_acl(user, last)}
-    if held := list_held_topics(plan):
-        acls |= cluster_deny_acls().union(*map(topic_deny_acls, held))
-    return acls
+    return acls | choose_hold_acls(plan)

@@ -35,6 +35,8 @@ class RestoreState(StrEnum):
     """The record has the plan. Topics may exist, and no worker has run."""
     STARTED = "started"
     """The record says that start positions are committed, so the positions decide."""
+    STANDBY = "standby"
+    """Kafka has the record of a standby, which `sluice.engine.standby` runs until it has a result."""
     FINISHED = "finished"
     """The record has the result."""
     COPYING = "copying"
@@ -75,6 +77,9 @@ class RestoreAction(Enum):
     """Stop the workers, make the topics ready for use, and record the result."""
     ABANDON = auto()
     """Do the same with the records that are restored so far."""
+    FOLLOW = auto()
+    """Keep a standby up to date, and promote it on request."""
+    ABANDON_STANDBY = auto()
     SHOW_LOST = auto()
     SHOW_RESULT = auto()
 
@@ -94,6 +99,7 @@ _ACTIONS: Final[Mapping[RestoreState, tuple[RestoreAction | str, ...]]] = {
     _S.RESERVED: (_A.PLAN,           _A.WITHDRAW),
     _S.FROZEN:   (_A.BEGIN,          _A.ABANDON),
     _S.STARTED:  (_A.READ_POSITIONS, _A.ABANDON),
+    _S.STANDBY:  (_A.FOLLOW,         _A.ABANDON_STANDBY),
     _S.FINISHED: (_A.SHOW_RESULT,    _A.SHOW_RESULT),
     _S.COPYING:  (_A.COPY,           _NO_POSITIONS),
     _S.COPIED:   (_A.COMPLETE,       _NO_POSITIONS),

@@ -1,0 +1,1 @@
+"""The steps of a standby: a MessagingCluster with ``spec.restoreFrom.follow``."""

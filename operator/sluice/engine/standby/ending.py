@@ -1,0 +1,117 @@
+"""The end of a standby, by a promotion or because ``restoreFrom`` was removed. Each step can be repeated."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sluice.api.restore import RestoreStatus
+from sluice.api.standby import PromotionMode, StandbyState
+from sluice.archive.catalog import Catalog
+from sluice.engine.restore.finishing import audit_restore_end, finish_restore
+from sluice.engine.restore.planning import read_other_ids
+from sluice.engine.restore.step import RestorePass
+from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.workers import StandbyWorkers
+from sluice.journal.replay_positions import read_positions
+from sluice.journal.restore_record import RestoreRecord, RestoreStage
+from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan
+from sluice.plan.restore.progress import Positions
+from sluice.plan.standby import status as standby_status
+from sluice.plan.standby.handover import PromotionRequest
+from sluice.plan.standby.progress import assess_progress
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.topics import has_erased_key
+from sluice.plan.text import name_items
+from sluice.plan.times import format_ms
+
+
+async def finish_promotion(
+    step: StandbyPass, workers: StandbyWorkers, request: PromotionRequest, applied: NumberedPoint
+) -> RestoreRecord:
+    """Make a standby that has taken over at the point ``applied`` ready for clients, and return its final record."""
+    current, record, catalog = step.current, step.record, step.repository.catalog
+    await workers.stop(current, record.plan, list(record.topics))
+    await step.read_positions(require_stable=True)
+    positions, is_failover = step.positions, request.mode is PromotionMode.FAILOVER
+    progress = assess_progress(record, step.list_wanted(applied), positions)
+    if step.handover.copied is None:
+        copied = {
+            topic.source_id: {place.partition: positions[place].offset for place in topic.places if place in positions}
+            for topic in record.topics.values()
+        }
+        commit = min((position.note.commit for position in positions.values()), default=applied.commit)
+        await step.agree(replace(step.handover, copied=copied, copied_commit=commit))
+    plan = await _add_other_ids(step.plan_at(applied), catalog)
+    if is_failover:  # the ledger may list replays whose records were lost
+        plan = replace(plan, held_back_ms=applied.point.complete_ms)
+    until = format_ms(applied.point.complete_ms)
+    status = standby_status.update_standby(
+        standby_status.describe_standby(record, positions, StandbyState.PROMOTED),
+        promotion=request.mode,
+        complete_until=until,
+        groups_time=until,
+        has_restore_point=False,
+        previous_primary=standby_status.describe_previous_primary(None, was_closed=step.handover.was_closed_by_acls),
+    ).model_copy(update={"commit": applied.commit, "point_time": until, "groups": step.known.groups})
+    warnings = [*progress.list_warnings(), *standby_status.warn_of_other_topics(applied.point)]
+    warnings += step.handover.primary.warnings if step.handover.primary else ()
+    await catalog.refresh_amendments()  # an Erasure that comes after this finds the promotion in the agreement
+    if erased := sorted(n for n, topic in record.topics.items() if has_erased_key(topic, catalog.amendments.erased)):
+        warnings.append(
+            f"a key of {name_items('topic', erased)} was erased from the archive during the promotion, but may remain"
+            " in this cluster. Repeat the Erasure here"
+        )
+    final = _make_final_record(record, plan, status, positions, request.requested_by)
+    warnings += await _open_topics(current, final, positions)
+    is_whole, now = not progress.holes and not request.left_behind, current.context.clock()
+    return await _audit(
+        current, final, standby_status.report_standby_end(status, request.mode, warnings, now, is_whole=is_whole)
+    )
+
+
+async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record: StandbyRecord) -> RestoreRecord:
+    """Open a standby with the records and the groups that it has. This needs no bucket."""
+    await workers.stop(current, record.plan, list(record.topics))
+    found = await read_positions(current.admin, current.run_name, require_stable=True)
+    positions = {place: position for place, position in found.items() if place in record.fills}
+    status = standby_status.describe_standby(record, positions, StandbyState.FILLING)
+    plan = replace(record.plan, point_ms=current.context.archives.read_clock_ms())
+    final = _make_final_record(record, plan, status, positions, "")
+    warnings = [*assess_progress(record, {}, positions).list_warnings(), *await _open_topics(current, final, positions)]
+    return await _audit(
+        current, final, standby_status.report_standby_end(status, None, warnings, current.context.clock())
+    )
+
+
+async def _add_other_ids(plan: RestorePlan, catalog: Catalog) -> RestorePlan:
+    others = await read_other_ids(catalog)
+    return replace(plan, topics=[replace(topic, later_ids=others.get(topic.source_id, ())) for topic in plan.topics])
+
+
+def _make_final_record(
+    record: StandbyRecord, plan: RestorePlan, status: RestoreStatus, positions: Positions, requested_by: str
+) -> RestoreRecord:
+    # The standby has its own warnings about skipped offsets.
+    plan = replace(plan, missing=sum(position.counts.expired for position in positions.values()))
+    topic_ids = {name: topic.target_id for name, topic in record.topics.items()}
+    return RestoreRecord(RestoreStage.ENDED, plan, status, requested_by, topic_ids)
+
+
+async def _open_topics(current: RestorePass, final: RestoreRecord, positions: Positions) -> list[str]:
+    """Run the last steps of a restore, and return the warnings."""
+    found = await current.admin.describe_topics(list(final.topic_ids))
+    existing = {name: topic for name, topic in found.items() if final.topic_ids[name] == topic.id}
+    warnings = await finish_restore(current, final, existing, positions)
+    if gone := sorted(final.topic_ids.keys() - existing.keys()):
+        warnings.append(
+            f"{name_items('topic', gone, 'were')} deleted on the standby, and Sluice couldn't copy the records again"
+        )
+    if (error := (await current.admin.delete_topics([OFFSET_MAP_TOPIC])).get(OFFSET_MAP_TOPIC)) is not None:
+        warnings.append(f"topic {OFFSET_MAP_TOPIC} is no longer needed, but Sluice couldn't delete it: {error.message}")
+    return warnings
+
+
+async def _audit(current: RestorePass, final: RestoreRecord, result: RestoreStatus) -> RestoreRecord:
+    await audit_restore_end(current, final, result)
+    return replace(final, status=result)

@@ -1,0 +1,90 @@
+"""Applies the primary's offsets to a standby: it sets the consumer groups, and deletes what the primary has deleted."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import timedelta
+from typing import Final
+
+from sluice.engine.restore.finishing import commit_restored_groups
+from sluice.engine.standby.step import StandbyPass
+from sluice.journal import audit
+from sluice.journal.offset_map import MappedPartition
+from sluice.plan.archive.commits import RestorePoint
+from sluice.plan.kafka_types import SHARE, TopicPartition
+from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
+from sluice.plan.standby.groups import (
+    PrimaryOffsets,
+    choose_primary_offsets,
+    plan_standby_groups,
+    translate_primary_groups,
+)
+from sluice.plan.standby.handover import FinalState
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.times import format_ms
+
+_TRIM_MAP_EVERY: Final = timedelta(hours=1)
+_UNMAPPED: Final = "the map of its offsets is incomplete, so consumer groups would start at its first record"
+
+
+async def follow_offsets(
+    step: StandbyPass, point: RestorePoint, final: FinalState | None = None, *, is_last: bool = False
+) -> None:
+    """Apply the offsets of a restore point, or a closed primary's ``final`` ones.
+
+    All partitions must have applied this point. With a newer point, a stream processor could skip input whose output
+    hasn't reached the standby.
+    """
+    admin, known = step.current.admin, step.known
+    offsets = choose_primary_offsets(step.record, step.positions, point, final)
+    translated = await _translate(step, offsets)
+    firsts = await admin.earliest_offsets(list(offsets.starts)) if offsets.starts else {}
+    wanted = translate_primary_groups(offsets.groups, translated, firsts)
+    listed = [group for group, kind in (await admin.list_groups()).items() if kind != SHARE]
+    present = await admin.list_group_offsets({group: None for group in listed if not group.startswith(WORKERS_GROUPS)})
+    changes = plan_standby_groups(wanted, present, offsets.starts, is_last=is_last)
+    for group in changes.deletions:
+        await admin.delete_group(group)
+    await commit_restored_groups(step.current, changes.commits)
+    known.groups, known.groups_time = len(wanted), format_ms(point.complete_ms)
+    # After the groups have moved, so that none is left before the first record.
+    starts = {place: translated[place].get(start, 0) for place, start in offsets.starts.items()}
+    await _delete_records(step, {place: start for place, start in starts.items() if start > firsts[place]})
+    if not is_last and step.is_due("map", _TRIM_MAP_EVERY):
+        mapped, fills = _name_in_map(step.record), step.record.fills
+        needed = {name: offsets.starts.get(place, fills[place].start) for place, name in mapped.items()}
+        await known.offset_map.trim(admin, needed, {name: step.positions[place] for place, name in mapped.items()})
+        step.note_done("map")
+
+
+def _name_in_map(record: StandbyRecord) -> dict[TopicPartition, MappedPartition]:
+    return {
+        place: MappedPartition(record.topics[place.topic].target_id, place.partition, fill.commit, fill.shard)
+        for place, fill in record.fills.items()
+    }
+
+
+async def _translate(step: StandbyPass, offsets: PrimaryOffsets) -> dict[TopicPartition, dict[int, int]]:
+    """The standby's offsets for those of the primary. A topic for which the map has none is marked for a refill."""
+    record, mapped, wanted = step.record, _name_in_map(step.record), offsets.list_by_partition()
+    asked = {mapped[place]: {at for at in of if at > record.fills[place].start} for place, of in wanted.items()}
+    positions = {name: step.positions[place] for place, name in mapped.items() if place in step.positions}
+    found = await step.known.offset_map.translate(step.current.admin, asked, positions)
+    translated = {place: found.get(mapped[place], {}) for place in wanted}
+    unmapped = {place.topic for place in wanted if not asked[mapped[place]] <= translated[place].keys()}
+    await step.save(record.with_topics(*(replace(record.topics[name], outdated=_UNMAPPED) for name in unmapped)))
+    return translated
+
+
+async def _delete_records(step: StandbyPass, before: Mapping[TopicPartition, int]) -> None:
+    """Leave the audit log alone, which has the standby's own entries too, and Sluice's compacted topics."""
+    admin, topics = step.current.admin, step.record.topics
+    kept = {audit.TOPIC, *(name for name, topic in topics.items() if topic.is_journal and topic.is_compacted)}
+    before = {place: offset for place, offset in before.items() if place.topic not in kept}
+    names = sorted({place.topic for place in before})
+    errors = await admin.trim(before, await admin.describe_topics(names)) if before else {}
+    step.known.warnings["retention"] = [
+        f"Sluice couldn't delete the records that the primary has deleted: {error.message}"
+        for error in list(errors.values())[:1]
+    ]

@@ -1,0 +1,41 @@
+"""Keeps the status of a promoted cluster current: the state of the previous primary, and that of the archive."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import Final
+
+from sluice.api.objects import Cluster
+from sluice.api.restore import RestoreStatus
+from sluice.archive.errors import ArchiveError
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.standby.status import describe_previous_primary, update_standby
+
+logger = logging.getLogger(__name__)
+
+_PATIENCE_SECONDS: Final = 5.0
+"""The cluster is in use now, so a slow bucket must not delay the care of its brokers."""
+
+
+async def follow_previous_primary(context: Context, cluster: Cluster, status: RestoreStatus) -> RestoreStatus:
+    """The ``status`` of an ended restore, with the news from the bucket if the cluster was a standby."""
+    if (standby := status.standby) is None:
+        return status
+    try:
+        own = context.archives.of_cluster(cluster.key)
+        if (archive := next((found for found in own if found.status.archive_id == status.archive_id), None)) is None:
+            return status
+        async with asyncio.timeout(_PATIENCE_SECONDS):
+            repository = await context.archives.open(archive, thorough=False)
+            handover = await repository.handovers.read(standby.timeline)
+            point = None if standby.has_restore_point else await repository.catalog.find_point()
+    except (ArchiveError, WaitingError, TimeoutError) as error:  # the Archive's conditions report the cause
+        logger.warning("%s: can't read the state of the previous primary: %r", cluster.key, error)
+        return status
+    return update_standby(
+        status,
+        previous_primary=describe_previous_primary(handover.loss, was_closed=handover.was_closed_by_acls),
+        has_restore_point=bool(standby.has_restore_point or (point and point.kafka_id == status.kafka_id)),
+    )

@@ -1,0 +1,126 @@
+"""The steps of a promotion up to the point of no return, which is one write to the agreement in the bucket."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sluice.api.reasons import Reason
+from sluice.api.standby import Promotion, PromotionMode, StandbyState
+from sluice.engine.restore.finishing import audit_restore_start
+from sluice.engine.restore.planning import apply_restore_policies
+from sluice.engine.restore.step import RestorePass, block_restore
+from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
+from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.finalizers import require_unchanged
+from sluice.engine.standby.offsets import follow_offsets
+from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.topics import look_for_other_writers
+from sluice.journal.audit_entries import AuditEntry, AuditFact
+from sluice.journal.restore_record import RestoreRecord, RestoreStage
+from sluice.plan.approval import REQUESTED_BY, decide_approval
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.restore.frozen_plan import RESTORE, NumberedPoint
+from sluice.plan.standby.handover import FinalState, HandoverStage, PromotionRequest
+from sluice.plan.standby.promotion import hash_promotion, is_own_request, list_left_behind
+from sluice.plan.standby.record import ApprovedPromotion
+from sluice.plan.standby.status import describe_standby
+from sluice.plan.text import describe_partitions
+from sluice.plan.times import format_time
+
+
+async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: NumberedPoint) -> str | None:
+    """Record the promotion if it has its approvals. Otherwise, return what it is waiting for."""
+    current, record, primary = step.current, step.record, step.handover.primary
+    context, cluster, spec = current.context, current.cluster, current.restore_from
+    needed = max(
+        apply_restore_policies(current, step.archive, list(record.topics)), primary.approvals if primary else 0
+    )
+    plan_hash, named = hash_promotion(spec, record), f"{cluster.name} -n {cluster.namespace}"
+    ruling = decide_approval(named, cluster.annotations, needed, plan_hash, None, RESTORE)
+    if ruling.waits is not None:
+        return f"the {wanted.mode.lower()} is waiting: {ruling.waits}"
+    approval, catalog = ruling.approval, step.repository.catalog
+    glass = approval.broken_glass if approval else None
+    request = PromotionRequest(
+        plan_hash,
+        wanted.mode,
+        record.kafka_id,
+        f"{cluster.namespace}/{cluster.name}",
+        context.archives.read_clock_ms(),
+        requested_by=cluster.annotations.get(REQUESTED_BY, ""),
+        reason=wanted.reason or "",
+        approvers=tuple(given.user for given in approval.approvers) if approval else (),
+        broken_glass=f"{glass.user}: {glass.reason}" if glass else "",
+        clients_stopped=wanted.clients_stopped,
+        left_behind=list_left_behind(spec),
+    )
+    await catalog.refresh()  # thoroughly, since a failover loses every commit that it doesn't see
+    record = replace(record, promotion=ApprovedPromotion(request, approval, catalog.head.number if catalog.head else 0))
+    await require_unchanged(context, cluster)
+    report_broken_glass(context, cluster, approval)
+    status = describe_standby(record, step.positions, StandbyState.PROMOTING)
+    audited = RestoreRecord(RestoreStage.COPYING, step.plan_at(newest), status, request.requested_by)
+    detail = {"promotion": wanted.mode.value, "reason": request.reason, "primary": record.primary_kafka_id}
+    await audit_restore_start(current, audited, detail, format_time(context.clock()))
+    await step.save(record)
+    step.publish(Reason.PROMOTING, f"{wanted.mode.lower()} {plan_hash} is starting")
+    return None
+
+
+async def cancel_promotion(step: StandbyPass) -> None:
+    """Let the primary open again, and forget the promotion's approvals."""
+    record = step.record
+    if is_own_request(step.handover, record):
+        await step.agree(step.handover.cancel())
+    if record.promotion is not None:
+        request = record.promotion.request
+        message = f"{request.mode.lower()} {request.id} was cancelled, and this cluster hasn't become the primary"
+        await _audit_cancellation(step.current, request, message)
+        await step.save(replace(record, promotion=None, cancellations=record.cancellations + 1))
+        step.publish(Reason.PROMOTING, message)
+
+
+async def _audit_cancellation(current: RestorePass, request: PromotionRequest, message: str) -> None:
+    cluster = current.cluster
+    detail = {"message": message, "by": cluster.annotations.get(REQUESTED_BY, "")}
+    entry = AuditEntry(AuditFact.CANCELLED, detail, run=current.run_name, plan_hash=request.id)
+    await current.context.audit.write(
+        cluster, cluster, current.admin, [entry], "the cancellation can't finish until it is recorded in the audit log"
+    )
+
+
+async def take_over(step: StandbyPass, request: PromotionRequest, applied: NumberedPoint) -> None:
+    """Make the last checks, and make this cluster the primary in the agreement.
+
+    Everything that a person might have to fix comes before that write, while the primary can still open again.
+    """
+    current, record = step.current, step.record
+    final = step.handover.final if request.mode is PromotionMode.SWITCHOVER else None
+    if final is not None:
+        await _require_all_records(step, final)
+    await look_for_other_writers(step, await current.admin.describe_topics(list(record.topics)))
+    await follow_offsets(step, applied.point, final, is_last=True)
+    if step.record is not record:  # a topic was found to differ, so the next reconciliation decides again
+        raise ChangedError(str(current.cluster.key))
+    await require_unchanged(current.context, current.cluster)
+    promoted = replace(step.handover, stage=HandoverStage.PROMOTED, request=request, final=final)
+    await step.agree(replace(promoted, point_commit=applied.commit))
+
+
+async def _require_all_records(step: StandbyPass, final: FinalState) -> None:
+    """Compare offsets too, so that the promise of a switchover doesn't rest on the workers' notes alone."""
+    if (last := await step.read_point_before(final.commit)) is None:
+        raise block_restore("the primary's last restore point has expired. Cancel the switchover, and start it again")
+    topics, positions = step.record.topics, step.positions
+    if short := [
+        place
+        for name, topic in step.list_wanted(last).items()
+        for number, end in enumerate(topic.ends)
+        if (place := TopicPartition(name, number)) not in positions
+        or topics[name].source_id != topic.topic_id
+        or positions[place].offset < end
+    ]:
+        raise block_restore(
+            f"the standby doesn't have all records that the closed primary had in {describe_partitions(short)}. Cancel"
+            " the switchover, and start it again"
+        )

@@ -1,0 +1,320 @@
+"""The reconciliation of a standby, which `sluice.engine.restore.actions` calls until the standby has ended.
+
+Each reconciliation first follows the archive, and then takes the possible steps of a promotion. Three stores decide
+what happens: the standby's record in Kafka, the workers' positions, and the agreement in the bucket. The status only
+shows them.
+"""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace
+from datetime import timedelta
+from typing import Final
+
+from sluice.api.objects import Archive, Key
+from sluice.api.reasons import Reason
+from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.standby import MOST_LISTED, PromotionMode, StandbyState
+from sluice.archive.errors import ArchiveError, ArchiveKeyError
+from sluice.archive.root_keys import SecretRootKey
+from sluice.engine.restore.disks import check_room_left
+from sluice.engine.restore.finishing import audit_restore_start
+from sluice.engine.restore.planning import plan_restore
+from sluice.engine.restore.step import RestorePass, block_restore
+from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.finalizers import require_unchanged
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.standby.ending import abandon_standby, finish_promotion
+from sluice.engine.standby.offsets import follow_offsets
+from sluice.engine.standby.promotion import approve_promotion, cancel_promotion, take_over
+from sluice.engine.standby.revocations import follow_revocations
+from sluice.engine.standby.settings import learn_broker_settings
+from sluice.engine.standby.step import KnownStandby, StandbyPass
+from sluice.engine.standby.topics import follow_topics
+from sluice.engine.standby.workers import StandbyWorkers
+from sluice.journal import audit
+from sluice.journal.restore_record import RestoreRecord
+from sluice.journal.standby_record import StandbyRecords
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.restore.frozen_plan import NumberedPoint
+from sluice.plan.restore.missing_records_confirmation import ask_for_damage, list_allowed_objects
+from sluice.plan.restore.status_messages import RestoreReport
+from sluice.plan.standby import promotion
+from sluice.plan.standby import status as standby_status
+from sluice.plan.standby.handover import HandoverStage
+from sluice.plan.standby.open_access import warn_of_open_standby
+from sluice.plan.standby.progress import StandbyProgress, assess_progress
+from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
+from sluice.plan.standby.record import StandbyRecord, make_standby_id
+from sluice.plan.text import join_sentences
+from sluice.plan.times import format_ms
+
+logger = logging.getLogger(__name__)
+
+_GROUPS_EVERY: Final = timedelta(seconds=30)
+_UNFINISHED_EVERY: Final = timedelta(minutes=1)
+_REVOCATIONS_EVERY: Final = timedelta(hours=1)
+"""New revocations are applied immediately. This interval is for ACLs that somebody has removed on the standby."""
+
+
+class Standbys:
+    """Runs the standbys of all clusters."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._workers = StandbyWorkers(context)
+        self._known: dict[Key, KnownStandby] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered of a cluster's standby."""
+        self._known.pop(key, None)
+        self._workers.forget(key)
+
+    def note_error(self, key: Key) -> RestoreStatus | None:
+        """Have the record read again. Returns the standby's last status, which may not have been stored."""
+        if (known := self._known.get(key)) is None:
+            return None
+        known.is_current = False
+        return known.status
+
+    def is_known(self, current: RestorePass) -> bool:
+        """Whether the cluster is a standby whose record doesn't have to be read."""
+        known = self._known.get(current.cluster.key)
+        return known is not None and known.is_current and known.record.kafka_id == current.kafka_id
+
+    async def read_record(self, current: RestorePass) -> bool:
+        """Read the record from Kafka, and return whether there is one."""
+        key, record = current.cluster.key, await StandbyRecords(current.admin, self._context.fence).read()
+        known = self._known.get(key)
+        if record is None:
+            self.forget(key)
+        elif known is not None and known.record.id == record.id:
+            known.record, known.is_current = record, True
+        else:
+            self._known[key] = KnownStandby(record)
+        return record is not None
+
+    async def start(self, current: RestorePass) -> RestoreStatus | None:
+        """Write the record of a new standby after the checks of a restore, or return why it doesn't start now."""
+        context, cluster, spec = self._context, current.cluster, current.restore_from
+        archive = context.archives.find(cluster.namespace, spec.archive.name)
+        _require_own_archive(current, archive)
+        repository = await context.archives.open(archive, list_allowed_objects(spec))
+        newest, archive_id = await repository.catalog.find_point(), repository.identity.archive_id
+        if (
+            newest is None
+            or newest.timeline != repository.catalog.amendments.timelines[-1].number
+            or (await repository.handovers.read(newest.timeline)).stage is HandoverStage.PROMOTED
+        ):
+            message = "the standby is waiting for the archive's first restore point of the current primary"
+            raise WaitingError(Reason.RESTORING, message)
+        planned = await plan_restore(current, spec, make_standby_id(archive_id, newest.timeline, current.kafka_id))
+        if isinstance(planned, RestoreStatus):
+            return planned
+        await require_unchanged(context, cluster)
+        report_broken_glass(context, cluster, planned.status.approval)
+        await audit_restore_start(current, planned, {"follow": True, "primary": newest.kafka_id})
+        record = StandbyRecord(
+            archive.name,
+            archive_id,
+            newest.timeline,
+            newest.kafka_id,
+            current.kafka_id,
+            spec.parallelism,
+            planned.status.start_time or "",
+            planned.status.approval,
+        )
+        await StandbyRecords(current.admin, context.fence).write(record)
+        self._known[cluster.key] = KnownStandby(record)
+        return None
+
+    async def advance(self, current: RestorePass) -> RestoreRecord | RestoreReport:
+        """Follow the archive, and return the report. After a promotion, return the record of an ended restore."""
+        step = await StandbyPass.open(current, self._known[current.cluster.key])
+        if (ended := await self._finish_if_promoted(step)) is not None:
+            return ended
+        newest = await self._follow(step)
+        progress = assess_progress(step.record, step.list_wanted(newest), step.positions)
+        applied = await step.read_point_before(progress.commit) if progress.commit else None
+        if applied is not None and step.is_due("groups", _GROUPS_EVERY, progress.filling):
+            with step.collect_problems():
+                await follow_offsets(step, applied.point)
+                step.note_done("groups", progress.filling)
+            progress = assess_progress(step.record, step.list_wanted(newest), step.positions)
+        before = current.cluster.status.restore.standby if current.cluster.status.restore else None
+        until = format_ms(applied.point.complete_ms) if applied else before.complete_until if before else None
+        blockers = _list_blockers(step, progress, until)
+        decision = await _promote(step, newest, applied or newest, progress, blockers)
+        return await self._finish_if_promoted(step) or _report(step, newest, progress, until, blockers, decision)
+
+    async def abandon(self, current: RestorePass) -> RestoreRecord:
+        """End a standby whose ``restoreFrom`` was removed. A promotion that can't be cancelled any more is finished."""
+        known = self._known[current.cluster.key]
+        await require_unchanged(self._context, current.cluster)
+        try:
+            step = await StandbyPass.open(current, known)
+            if (ended := await self._finish_if_promoted(step)) is not None:
+                return ended
+            await cancel_promotion(step)
+            others = {id_: name for id_, name in step.handover.standbys.items() if id_ != current.kafka_id}
+            await step.agree(replace(step.handover, standbys=others))
+        except (ArchiveError, UserError, WaitingError) as error:
+            if known.record.promotion is not None:  # only the bucket knows whether the primary has closed for it
+                raise
+            logger.warning("%s: can't remove the standby from its archive's list: %s", current.cluster.key, error)
+        return await abandon_standby(current, self._workers, known.record)
+
+    async def _finish_if_promoted(self, step: StandbyPass) -> RestoreRecord | None:
+        handover, known = step.handover, step.known
+        is_own = promotion.is_own_request(handover, step.record)
+        if handover.stage is not HandoverStage.PROMOTED or handover.request is None or not is_own:
+            return None
+        known.status = standby_status.describe_standby(step.record, step.positions, StandbyState.PROMOTING)
+        if (applied := await step.read_point_before(handover.point_commit)) is None:
+            raise block_restore("the promotion can't finish, because its restore point has expired from the archive")
+        return await finish_promotion(step, self._workers, handover.request, applied)
+
+    async def _follow(self, step: StandbyPass) -> NumberedPoint:
+        """Bring topics, workers and revocations up to the newest restore point, and return that point."""
+        current, catalog, cluster = step.current, step.repository.catalog, step.current.cluster
+        is_replaced = catalog.amendments.timelines[-1].number != step.record.timeline
+        if is_replaced or step.handover.stage is HandoverStage.PROMOTED:
+            await self._workers.pause(current)
+            raise block_restore(
+                f"another cluster has replaced Kafka cluster {step.record.primary_kafka_id} as the archive's primary,"
+                " so this standby receives no more records or erasures. Delete it with its volumes, and create a"
+                " new standby"
+            )
+        if (commit := await catalog.find_point()) is None or commit.point is None:
+            raise block_restore("the archive's last restore point has expired. Check the primary's Archive")
+        newest = NumberedPoint(commit.number, commit.point)
+        listed = {**step.handover.standbys, current.kafka_id: f"{cluster.namespace}/{cluster.name}"}
+        await step.agree(replace(step.handover, standbys=listed))
+        await learn_broker_settings(step)
+        await follow_topics(step, self._workers, commit, step.list_wanted(newest))
+        plan, stopped = step.plan_at(newest), ""
+        if (wait := await check_room_left(current, plan, timedelta(0))) is not None:
+            await self._workers.pause(current)
+            stopped = wait.message
+        elif step.record.topics:
+            stopped = await self._workers.keep_following(step)
+        step.problems += [stopped] if stopped else []
+        audited = step.positions.get(TopicPartition(audit.TOPIC, 0))
+        every = _UNFINISHED_EVERY if step.known.warnings.get("revocations") else _REVOCATIONS_EVERY
+        if step.is_due("revocations", every, inputs := (plan.acls, audited and audited.offset)):
+            with step.collect_problems():
+                step.known.warnings["revocations"] = await follow_revocations(current, plan)
+                step.note_done("revocations", inputs)
+        return newest
+
+
+def _require_own_archive(current: RestorePass, archive: Archive) -> None:
+    if (other := archive.spec.cluster_ref.name) != current.cluster.name:
+        raise block_restore(
+            f"{archive.key} belongs to MessagingCluster {other}, but a standby needs an Archive of its own, which"
+            f" continues the archive after the promotion. Create a copy with clusterRef.name: {current.cluster.name},"
+            " and refer to that copy in spec.restoreFrom.archive"
+        )
+
+
+def _list_blockers(step: StandbyPass, progress: StandbyProgress, until: str | None) -> PromotionBlockers:
+    current, spec = step.current, step.current.restore_from
+    seconds = standby_status.measure_delay_seconds(until, current.context.clock())
+    damage, unready = ask_for_damage(spec, step.positions), []
+    if not current.is_ready:
+        unready.append("the standby's Kafka cluster isn't ready. See its Ready condition")
+    try:
+        _require_own_archive(current, step.archive)
+        if isinstance(root_key := step.repository.keyrings.root_key, SecretRootKey):
+            root_key.check_confirmed()
+    except (ArchiveKeyError, UserError) as error:
+        unready.append(f"the archive couldn't continue after the switchover: {error}")
+    problems = [*step.problems, *([damage.message] if damage else [])]
+    delay = None if seconds is None else timedelta(seconds=seconds)
+    found = promotion.list_promotion_blockers(spec, step.record, step.handover, progress, problems, delay)
+    entries = [*(damage.entries if damage else ()), *found.entries]
+    return replace(found, before_closing=[*found.before_closing, *unready], entries=entries)
+
+
+async def _promote(
+    step: StandbyPass,
+    newest: NumberedPoint,
+    applied: NumberedPoint,
+    progress: StandbyProgress,
+    blockers: PromotionBlockers,
+) -> PromotionDecision:
+    """Take all steps of the promotion that are possible now, and return the decision at which it stops."""
+    spec = step.current.restore_from
+    while True:
+        decision = promotion.decide_promotion(spec, step.record, step.handover, progress, blockers)
+        approved = step.record.promotion
+        match decision.action:
+            case PromotionAction.APPROVE if spec.promote is not None:
+                if (waits := await approve_promotion(step, spec.promote, newest)) is not None:
+                    return decision._replace(message=waits)
+            case PromotionAction.REQUEST if approved is not None:
+                await require_unchanged(step.current.context, step.current.cluster)
+                await step.agree(replace(step.handover, stage=HandoverStage.REQUESTED, request=approved.request))
+            case PromotionAction.WITHDRAW:
+                await step.agree(replace(step.handover, stage=HandoverStage.OPEN, request=None))
+            case PromotionAction.CANCEL:
+                await cancel_promotion(step)
+            case PromotionAction.TAKE_OVER if approved is not None:
+                await take_over(step, approved.request, applied)
+                return decision
+            case _:
+                return decision
+
+
+def _report(
+    step: StandbyPass,
+    newest: NumberedPoint,
+    progress: StandbyProgress,
+    until: str | None,
+    blockers: PromotionBlockers,
+    decision: PromotionDecision,
+) -> RestoreReport:
+    current, record, known, primary = step.current, step.record, step.known, step.handover.primary
+    spec, filling = current.restore_from, sorted({*progress.filling, *progress.outdated})
+    state = StandbyState.FILLING if filling else StandbyState.FOLLOWING
+    if record.promotion is not None and record.promotion.request.mode is PromotionMode.FAILOVER:
+        state = StandbyState.PROMOTING
+    elif promotion.is_own_request(step.handover, record):
+        state = StandbyState.SWITCHING_OVER
+    unfilled = [promotion.describe_filling(progress)] if progress.filling else []
+    status = standby_status.update_standby(
+        standby_status.describe_standby(record, step.positions, state),
+        complete_until=until,
+        delay_seconds=standby_status.measure_delay_seconds(until, current.context.clock()),
+        groups_time=known.groups_time,
+        filling=filling[:MOST_LISTED] or None,
+        switchover_blockers=blockers.of_switchover or None,
+        failover_blockers=[*blockers.problems, *unfilled] or None,
+        stop_clients_because=(primary and primary.stop_clients_because) or None,
+    )
+    ignored = standby_status.warn_of_ignored_fields(spec, record)
+    following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
+    shown = {
+        "message": decision.message
+        or join_sentences([following, *unfilled, *blockers.problems, *blockers.differences, *ignored]),
+        "commit": progress.commit,
+        "newest_commit": newest.commit,
+        "groups": known.groups,
+        "missing": list(blockers.entries[:MOST_LISTED]) or None,
+        "warnings": [
+            *ignored,
+            *step.repository.describe_losses(),
+            *progress.list_warnings(),
+            *standby_status.warn_of_other_topics(newest.point),
+            *warn_of_open_standby(current.cluster),
+            *(primary.warnings if primary else ()),
+            *(warning for of_step in known.warnings.values() for warning in of_step),
+        ],
+    }
+    if decision.action is PromotionAction.APPROVE:
+        waiting = {"phase": RestorePhase.AWAITING_APPROVAL, "approval": None}
+        shown |= {**waiting, "plan_hash": promotion.hash_promotion(spec, record)}
+    known.status = status.model_copy(update=shown)
+    return RestoreReport(known.status, bool(decision.action is PromotionAction.BLOCK or blockers.problems))

@@ -1,0 +1,67 @@
+"""Gives a standby's topics the primary's settings, as far as they don't delete or reject records."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import timedelta
+from typing import Final
+
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.engine.restore.targets import find_lifted_settings, find_refused_settings, raise_first_error
+from sluice.engine.standby.step import StandbyPass
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.manifests.names import RECORD_TOPIC
+from sluice.plan.internal_topic_settings import IN_SYNC
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.standby.topics import list_standby_settings
+from sluice.plan.text import join_some
+
+_EVERY: Final = timedelta(minutes=5)
+"""The primary's changes are applied immediately. This interval is for changes that somebody makes on the standby."""
+
+
+async def learn_broker_settings(step: StandbyPass) -> None:
+    """Find out which defaults this Kafka cluster has, and which of its limits can be lifted."""
+    if step.is_due("brokers", _EVERY):
+        step.known.defaults = await _read_defaults(step.current.admin)
+        step.known.lifted = await find_lifted_settings(step.current)
+        step.note_done("brokers")
+
+
+async def _read_defaults(admin: KafkaAdmin) -> dict[str, str]:
+    """A default that remains unknown counts as different from the primary's, which is the safe side."""
+    config = (await admin.describe_topic_configs({RECORD_TOPIC: None})).get(RECORD_TOPIC, {})
+    defaults = {key: setting.value for key, setting in config.items() if not setting.overridden}
+    with suppress(KafkaRefusedError):  # that topic has a policy of its own, and some services hide their brokers
+        defaults[CLEANUP_POLICY] = await admin.describe_broker_value("log.cleanup.policy")
+    return {key: value for key, value in defaults.items() if value is not None}
+
+
+async def apply_standby_settings(step: StandbyPass, found: Mapping[str, TopicDescription]) -> None:
+    """Change the settings of the ``found`` topics. A setting that this Kafka cluster rejects causes a warning."""
+    admin, topics = step.current.admin, step.record.topics
+    if not step.is_due("settings", _EVERY, topics):
+        return
+    changes: dict[str, dict[str, str | None]] = {}
+    configs = await admin.describe_topic_configs(dict.fromkeys(found))
+    for name, config in configs.items():
+        wanted = list_standby_settings(topics[name], step.known.lifted, found[name].replication_factor)
+        present = {
+            key: setting.value for key, setting in config.items() if setting.overridden and not setting.read_only
+        }
+        if topics[name].is_journal and IN_SYNC in present:  # the operator raises it when brokers are added
+            wanted[IN_SYNC] = present[IN_SYNC] or ""
+        if differing := sorted(key for key in {*wanted, *present} if wanted.get(key) != present.get(key)):
+            changes[name] = {key: wanted.get(key) for key in differing}
+    refused = await find_refused_settings(admin, changes)
+    accepted = {name: dict(change for change in of.items() if change not in refused) for name, of in changes.items()}
+    with step.collect_problems():
+        raise_first_error(await admin.alter_topic_configs({name: of for name, of in accepted.items() if of}))
+        if configs.keys() == found.keys():  # a broker may not know a new topic yet
+            step.note_done("settings", topics)
+    listed = join_some(sorted(f"{key}={value}" for key, value in refused))
+    step.known.warnings["settings"] = (
+        [f"this Kafka cluster rejects the primary's topic settings {listed}"] if refused else []
+    )

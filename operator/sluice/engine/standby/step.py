@@ -1,0 +1,156 @@
+"""The values that the steps of a standby share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+
+from sluice.api.objects import Archive
+from sluice.api.reasons import Reason
+from sluice.api.restore import RestoreStatus
+from sluice.archive.errors import NameTakenError
+from sluice.archive.repository import ArchiveRepository
+from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
+from sluice.engine.runtime.errors import ChangedError, UserError
+from sluice.journal.offset_map import OffsetMap
+from sluice.journal.replay_positions import read_positions
+from sluice.journal.standby_record import StandbyRecords
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.archive.commits import TopicAtPoint
+from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, choose_topics
+from sluice.plan.restore.missing_records_confirmation import list_allowed_objects
+from sluice.plan.restore.progress import Positions
+from sluice.plan.standby.handover import Handover
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.topics import list_wanted_topics
+
+
+@dataclass
+class KnownStandby:
+    """A standby as the operator remembers it. Everything but the ``record`` only saves work, and may be lost.
+
+    Attributes:
+        is_current: False after an error, since a write of the record may have succeeded without a response.
+        status: the last status, to which an error adds its message.
+        defaults: the defaults of this Kafka cluster's topics. ``lifted`` is as in `find_lifted_settings`.
+        warnings: those of the steps that don't run in each reconciliation, by step.
+    """
+
+    record: StandbyRecord
+    is_current: bool = True
+    status: RestoreStatus | None = None
+    offset_map: OffsetMap = field(default_factory=OffsetMap)
+    defaults: Mapping[str, str] = field(default_factory=dict)
+    lifted: Mapping[str, str] = field(default_factory=dict)
+    warnings: dict[str, list[str]] = field(default_factory=dict)
+    groups: int | None = None
+    groups_time: str | None = None
+    last_runs: dict[str, tuple[datetime, object]] = field(default_factory=dict)
+
+    async def save(self, current: RestorePass, record: StandbyRecord) -> None:
+        """Store the record, if it has changed."""
+        if record != self.record:
+            self.is_current = False
+            await StandbyRecords(current.admin, current.context.fence).write(record)
+            self.record, self.is_current = record, True
+
+
+@dataclass
+class StandbyPass:
+    """One reconciliation of a standby. ``problems`` need a person, but don't stop the other steps."""
+
+    current: RestorePass
+    known: KnownStandby
+    archive: Archive
+    repository: ArchiveRepository
+    handover: Handover
+    positions: Positions = field(default_factory=dict)
+    problems: list[str] = field(default_factory=list)
+
+    @classmethod
+    async def open(cls, current: RestorePass, known: KnownStandby) -> StandbyPass:
+        """Read the archive and the agreement. Raises `ArchiveError`, `WaitingError` or `UserError`."""
+        archives, spec, record = current.context.archives, current.cluster.spec.restore_from, known.record
+        archive = archives.find(current.cluster.namespace, spec.archive.name if spec else record.archive)
+        repository = await archives.open(archive, list_allowed_objects(spec) if spec else (), thorough=False)
+        if (found := repository.identity.archive_id) != record.archive_id:
+            raise block_restore(
+                f"{archive.key} now refers to archive {found}, but the standby follows archive {record.archive_id}."
+                " Correct spec.restoreFrom.archive, or the Archive's spec.storage"
+            )
+        await known.save(current, replace(record, archive=archive.name))
+        return cls(current, known, archive, repository, await repository.handovers.read(record.timeline))
+
+    @property
+    def record(self) -> StandbyRecord:
+        """The standby's record."""
+        return self.known.record
+
+    async def save(self, record: StandbyRecord) -> None:
+        """Store the record, if it has changed."""
+        await self.known.save(self.current, record)
+
+    async def agree(self, handover: Handover) -> None:
+        """Store the agreement, if it has changed. Raises `ChangedError` if the other operator has changed it first."""
+        if handover != self.handover:
+            self.current.context.fence()
+            try:
+                self.handover = await self.repository.handovers.write(self.record.timeline, handover)
+            except NameTakenError as error:
+                raise ChangedError(str(self.archive.key)) from error
+
+    async def read_positions(self, *, require_stable: bool = False) -> None:
+        """Read the workers' positions."""
+        found = await read_positions(self.current.admin, self.current.run_name, require_stable=require_stable)
+        self.positions = {place: position for place, position in found.items() if place in self.record.fills}
+
+    async def read_point_before(self, commit: int) -> NumberedPoint | None:
+        """The newest restore point in or before this commit, unless it has expired."""
+        catalog = self.repository.catalog
+        first = catalog.amendments.expiry.first_commit
+        if catalog.head is None or commit > catalog.head.number:  # the workers look for commits more often
+            await catalog.refresh()
+        if commit < first or (number := (await catalog.read_commit(commit)).point_commit) < first:
+            return None
+        point = (await catalog.read_commit(number)).point
+        return NumberedPoint(number, point) if point else None
+
+    def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:
+        """The topics that the standby needs for this restore point, by name."""
+        defaults = self.handover.primary.defaults if self.handover.primary else {}
+        return list_wanted_topics(choose_topics(at.point, at.point, JOURNAL), defaults, self.known.defaults)
+
+    def plan_at(self, at: NumberedPoint) -> RestorePlan:
+        """The standby's topics as the plan of a restore of this restore point."""
+        sizes = {topic.topic_id: topic.sizes for topic in at.point.topics}
+        return replace(
+            self.record.plan,
+            topics=[replace(topic, sizes=sizes.get(topic.source_id, ())) for topic in self.record.plan.topics],
+            commit=at.commit,
+            newest_commit=at.commit,
+            point_ms=at.point.time_ms,
+            acls=sorted(at.point.acls),
+        )
+
+    def is_due(self, step: str, every: timedelta, inputs: object = None) -> bool:
+        """Whether a step hasn't succeeded within this time, or only with other ``inputs``."""
+        last = self.known.last_runs.get(step)
+        return last is None or abs(self.current.context.clock() - last[0]) >= every or last[1] != inputs
+
+    def note_done(self, step: str, inputs: object = None) -> None:
+        """Note that a step has succeeded."""
+        self.known.last_runs[step] = self.current.context.clock(), inputs
+
+    @contextmanager
+    def collect_problems(self) -> Iterator[None]:
+        """Add a rejection to the ``problems``, so that one topic or group doesn't stop all others."""
+        try:
+            yield
+        except (UserError, KafkaRefusedError) as error:
+            self.problems.append(error.message)
+
+    def publish(self, reason: Reason, message: str) -> None:
+        """Publish an Event on the cluster."""
+        self.current.context.events.publish(self.current.cluster, "Normal", reason, message)

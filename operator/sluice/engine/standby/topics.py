@@ -1,0 +1,199 @@
+"""Keeps a standby's topics like those of the newest restore point.
+
+The operator may die after any write. A topic is removed from the record only after it was deleted, and it is added to
+the record only after its start positions were committed. Workers get only the topics that are in the record.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import timedelta
+from typing import Final
+
+from sluice.api.reasons import Reason
+from sluice.archive.points import assess_topic
+from sluice.engine.restore.finishing import find_other_writers
+from sluice.engine.restore.planning import apply_restore_policies
+from sluice.engine.restore.step import JOURNAL, block_restore
+from sluice.engine.restore.worker_setup import require_room
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
+from sluice.engine.standby.settings import apply_standby_settings
+from sluice.engine.standby.step import StandbyPass
+from sluice.engine.standby.workers import StandbyWorkers
+from sluice.engine.topic.replication_factor import brokers_for_new_topics
+from sluice.journal import audit
+from sluice.journal.replay_positions import reset_positions
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.archive.commits import ArchiveCommit, TopicAtPoint
+from sluice.plan.internal_topic_settings import IN_SYNC, count_in_sync
+from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
+from sluice.plan.restore import targets
+from sluice.plan.standby.record import StandbyTopic
+from sluice.plan.standby.topics import add_fills, decide_removal, follow_settings, has_erased_key
+from sluice.plan.text import name_items
+
+_MAP_REPLICAS: Final = 3
+_WRITERS_EVERY: Final = timedelta(minutes=10)
+"""Kafka remembers a partition's producers for a day."""
+
+
+async def follow_topics(
+    step: StandbyPass, workers: StandbyWorkers, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint]
+) -> None:
+    """Delete, create and change topics, so that the standby has the ``wanted`` ones of the point in ``newest``."""
+    await step.read_positions()
+    if step.positions.keys() != step.record.fills.keys():  # the coordinator may still be loading
+        await step.read_positions(require_stable=True)
+    found = await step.current.admin.describe_topics([OFFSET_MAP_TOPIC, *step.record.topics])
+    await _ensure_map_topic(step, found.pop(OFFSET_MAP_TOPIC, None))
+    await _note_changes(step, wanted)
+    with step.collect_problems():
+        await _remove_topics(step, newest, wanted, found)
+    found = {name: topic for name, topic in found.items() if name in step.record.topics}
+    if step.is_due("writers", _WRITERS_EVERY):
+        await look_for_other_writers(step, found)
+    with step.collect_problems():
+        found |= await _add_partitions(step, workers, newest, wanted)
+    await apply_standby_settings(step, found)
+
+
+async def look_for_other_writers(step: StandbyPass, found: Mapping[str, TopicDescription]) -> None:
+    """Mark the topics to which a client has written. Only a person may delete them, as no archive has the records."""
+    names = {place.topic for place in await find_other_writers(step.current, found, step.positions)}
+    await step.save(step.record.with_topics(*(replace(step.record.topics[n], has_other_records=True) for n in names)))
+    step.note_done("writers")
+
+
+async def _ensure_map_topic(step: StandbyPass, found: TopicDescription | None) -> None:
+    admin = step.current.admin
+    if found is None:
+        replicas = min(_MAP_REPLICAS, await _count_brokers(step))
+        settings = {**step.known.lifted, IN_SYNC: str(count_in_sync(replicas))}
+        new = NewTopic(OFFSET_MAP_TOPIC, step.record.parallelism, replicas, tuple(settings.items()))
+        if (error := (await admin.create_topics([new])).get(new.name)) and error.code != "TOPIC_ALREADY_EXISTS":
+            raise error
+        if (found := (await admin.describe_topics([new.name])).get(new.name)) is None:
+            raise WaitingError(
+                Reason.RESTORING, f"Sluice is waiting for the brokers to report the new topic {new.name}"
+            )
+    if len(found.partitions) < step.record.parallelism:
+        raise block_restore(f"topic {OFFSET_MAP_TOPIC} is left from an earlier standby with fewer workers. Delete it")
+    await step.save(replace(step.record, map_topic_id=found.id))
+
+
+async def _count_brokers(step: StandbyPass) -> int:
+    current = step.current
+    description = await current.admin.describe_cluster()
+    if (error := await find_ignored_settings_error(current.cluster, current.admin, description)) is not None:
+        raise error
+    return len(brokers_for_new_topics(current.cluster, description))
+
+
+async def _note_changes(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> None:
+    """Record the primary's settings, and which topics an Erasure has left alone while the archive still says so."""
+    erased, topics = step.repository.catalog.amendments.erased, []
+    for name, before in step.record.topics.items():
+        is_same = name in wanted and wanted[name].topic_id == before.source_id
+        topic = follow_settings(before, wanted[name]) if is_same else before
+        topics.append(topic if has_erased_key(topic, erased) else replace(topic, erasures=len(erased)))
+    await step.save(step.record.with_topics(*topics))
+
+
+async def _remove_topics(
+    step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint], found: Mapping[str, TopicDescription]
+) -> None:
+    catalog, reasons = step.repository.catalog, {}
+    for name, topic in step.record.topics.items():
+        erased = catalog.amendments.erased
+        if (
+            removal := decide_removal(topic, wanted.get(name), found.get(name), newest, step.positions, erased)
+        ) is None:
+            continue
+        if not removal.is_urgent:
+            archived = await assess_topic(catalog, newest.number, wanted[name])
+            if archived.missing or archived.damaged or topic.has_other_records:
+                continue
+        reasons[name] = removal.reason
+    # The audit log also has the standby's own entries. It is copied again instead, and its readers drop duplicates.
+    deleting = {name: step.record.topics[name].target_id for name in reasons if name != audit.TOPIC}
+    failed = _collect_refusals(step, await step.current.admin.delete_topics(deleting)) if deleting else set()
+    await step.save(step.record.without_topics(reasons.keys() - failed))
+    for name in sorted(reasons.keys() - failed):
+        act = f"fills topic {name} again" if name in wanted else f"has stopped following topic {name} and removed it"
+        step.publish(Reason.FOLLOWING, f"the standby {act}, because {reasons[name]}")
+
+
+async def _add_partitions(
+    step: StandbyPass, workers: StandbyWorkers, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint]
+) -> dict[str, TopicDescription]:
+    """Create the missing topics and partitions, and give them to the workers. Returns the topics that have grown."""
+    current, record, erasures = step.current, step.record, len(step.repository.catalog.amendments.erased)
+    growing = {}
+    for name, source in wanted.items():
+        new = StandbyTopic(name, source.topic_id, "", source.replicas, source.config, erasures, name in JOURNAL)
+        topic = record.topics.get(name, new)
+        if topic.source_id == source.topic_id and len(topic.fills) < len(source.ends):
+            growing[name] = topic
+    if not growing:
+        return {}
+    apply_restore_policies(current, step.archive, list(growing))
+    require_room(add_fills(record, growing.values(), wanted, newest).plan)
+    if not (found := await _create_partitions(step, growing, {name: len(wanted[name].ends) for name in growing})):
+        return {}
+    ready = [replace(growing[name], target_id=growing[name].target_id or topic.id) for name, topic in found.items()]
+    extended = add_fills(record, ready, wanted, newest)
+    starts: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
+    for place, fill in extended.fills.items():
+        if place not in record.fills:
+            starts[fill.shard][place] = fill.start
+    await workers.pause(current)
+    await reset_positions(current.admin, current.context.fence, current.run_name, record.parallelism, starts)
+    await step.save(extended)
+    await step.read_positions()
+    return found
+
+
+async def _create_partitions(
+    step: StandbyPass, topics: Mapping[str, StandbyTopic], counts: Mapping[str, int]
+) -> dict[str, TopicDescription]:
+    """Give the ``topics`` these numbers of partitions. Returns those that have them, and that workers may write to."""
+    admin, brokers = step.current.admin, await _count_brokers(step)
+    found = await admin.describe_topics(list(topics))
+    unknown = [topic for name, topic in found.items() if not topics[name].target_id and name != audit.TOPIC]
+    unfit = await step.current.find_written(unknown)
+    unfit |= {topic.name for topic in unknown if len(topic.partitions) > counts[topic.name]}
+    if unfit:
+        step.problems.append(
+            f"{name_items('topic', sorted(unfit), 'exist')} on the standby with other records or more partitions than"
+            " on the primary. Stop the standby's clients, and delete each such topic on the standby"
+        )
+    settings = tuple(step.known.lifted.items())  # the other settings follow before a worker starts
+    if new := [
+        NewTopic(name, counts[name], targets.count_replicas(topic.as_restored(), brokers), settings)
+        for name, topic in topics.items()
+        if name not in found
+    ]:
+        _collect_refusals(step, await admin.create_topics(new))
+    if more := {n: counts[n] for n, topic in found.items() if n not in unfit and len(topic.partitions) < counts[n]}:
+        _collect_refusals(step, await admin.create_partitions(more))
+    # A topic that the brokers don't report yet is added by the next reconciliation.
+    found = await admin.describe_topics(list(topics))
+    return {name: topic for name, topic in found.items() if name not in unfit and len(topic.partitions) == counts[name]}
+
+
+def _collect_refusals(step: StandbyPass, results: Mapping[str, KafkaError | None]) -> set[str]:
+    """Add Kafka's first rejection to the problems, and return the rejected topics. Any other error is raised."""
+    errors = {name: error for name, error in results.items() if error and error.code != "TOPIC_ALREADY_EXISTS"}
+    for error in errors.values():
+        if not isinstance(error, KafkaRefusedError):
+            raise error
+    if errors:
+        first = errors[min(errors)].message
+        step.problems.append(
+            f"the standby's Kafka cluster rejects a change of {name_items('topic', sorted(errors))}: {first}"
+        )
+    return set(errors)

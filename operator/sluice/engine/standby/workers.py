@@ -1,0 +1,130 @@
+"""The workers of a standby. They are those of a restore, but run until the promotion."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.objects import Key
+from sluice.engine.restore.step import RESTORE_WORKERS, RestorePass
+from sluice.engine.restore.worker_setup import (
+    RESTORE_LIMITS,
+    RestoreWorkers,
+    allow_journal_writes,
+    encode_assignment,
+    explain_worker_failure,
+)
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.standby.step import StandbyPass
+from sluice.engine.workers.jobs import find_worker_job
+from sluice.engine.workers.listener_choice import find_routes
+from sluice.engine.workers.worker_set import WorkerPlan, WorkerSet, epoch_of_digest
+from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.manifests.pods import container_of
+from sluice.manifests.workers import WORKER_CONTAINER, plan_digest_of, sha256
+from sluice.plan.restore.missing_records_confirmation import list_allowed_objects
+from sluice.plan.restore.superseded import choose_compaction_limits
+from sluice.plan.restore.targets import BATCH_LIMIT
+from sluice.plan.standby.record import StandbyRecord
+from sluice.worker.assignment import ArchiveReading, Assignment, KafkaAccess, Slice, StandbyCopy, TopicRoute
+from sluice.worker.restore.options import RestoreOptions
+
+_RESTART_AFTER: Final = timedelta(seconds=30)
+"""Nobody watches a standby, so failed workers are started again without a person."""
+
+
+@dataclass(frozen=True)
+class _StandbyWork:
+    record: StandbyRecord
+    plan: WorkerPlan
+    renew_at: datetime
+
+
+def build_standby_assignment(
+    record: StandbyRecord, name: str, run: str, access: KafkaAccess, limits: dict[str, int]
+) -> Assignment:
+    """The workers' assignment. ``limits`` are the largest batches that the topics accept, by name."""
+    topics = [topic for _, topic in sorted(record.topics.items())]
+    fills = [(route, number, fill) for route, topic in enumerate(topics) for number, fill in enumerate(topic.fills)]
+    return Assignment(
+        name=name,
+        source=access,
+        target=access,
+        group=run,
+        transactional_id_prefix=run,
+        routes=tuple(TopicRoute(t.name, t.source_id, t.name, t.target_id, t.name, limits[t.name]) for t in topics),
+        slices=tuple(Slice(route, number, fill.start, fill.end, fill.shard) for route, number, fill in fills),
+        skip_expired=True,
+        limits=RESTORE_LIMITS,
+        archive=ArchiveReading(record.archive_id, commits=tuple(topic.fills[0].commit for topic in topics)),
+        bookmarks=tuple((fill.start,) for _, _, fill in fills),
+        standby=StandbyCopy(record.timeline, record.map_topic_id, tuple(fill.commit for _, _, fill in fills)),
+    )
+
+
+class StandbyWorkers(RestoreWorkers):
+    """Runs the workers, and replaces them after a failure, for other partitions, and for another release."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._work: dict[Key, _StandbyWork] = {}
+        self._failed_at: dict[Key, datetime] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered of a cluster's workers."""
+        super().forget(key)
+        self._work.pop(key, None)
+        self._failed_at.pop(key, None)
+
+    async def pause(self, current: RestorePass) -> None:
+        """Delete the workers, their assignment and their copy of the root key."""
+        kube, objects = self._context.kube, RESTORE_WORKERS.objects(current.cluster)
+        if (job := await find_worker_job(kube, objects)) is not None and (digest := plan_digest_of(job)):
+            await kube.delete("v1", "ConfigMap", objects.namespace, objects.plan(epoch_of_digest(digest)))
+        await super().pause(current)
+
+    async def keep_following(self, step: StandbyPass) -> str:
+        """Give the workers what they need. Returns why they don't advance, if that is known."""
+        context, current, key = self._context, step.current, step.current.cluster.key
+        workers = current.describe_workers(step.record.plan, OFFSET_MAP_TOPIC)
+        workers, now = replace(workers, template=step.archive.spec.template), context.clock()
+        work = self._work.get(key)
+        if work is None or work.record is not step.record or now >= work.renew_at:
+            work = self._work[key] = await self._prepare_work(step, workers)
+        if (job := await find_worker_job(context.kube, workers.objects)) is not None:
+            running = plan_digest_of(job), container_of(job, WORKER_CONTAINER).get("image")
+            is_due = abs(now - self._failed_at.get(key, now)) >= _RESTART_AFTER
+            if is_due or running != (sha256(work.plan.assignment), context.settings.operator_image):
+                await self.pause(current)
+        state = await self._jobs.observe(workers, work.plan)
+        if state.failure is not None:
+            self._failed_at.setdefault(key, now)
+            del self._work[key]  # their credentials may be the cause
+            return f"{explain_worker_failure(state.failure[1])}. Sluice is restarting the workers"
+        self._failed_at.pop(key, None)
+        # The plan's time is 0, so a fill keeps all tombstones, and all records of a topic with a compaction lag.
+        compacted = choose_compaction_limits(step.record.plan, {}, ())
+        skipped = list_allowed_objects(current.restore_from)
+        options = RestoreOptions(skipped, compacted, self._count_keys(workers.template))
+        await self._access.keep(workers, step.archive, step.repository, options)
+        if not state.exist:
+            await self._jobs.start(workers, work.plan)
+        return self._explain_delay(key, step.positions)
+
+    async def _prepare_work(self, step: StandbyPass, workers: WorkerSet) -> _StandbyWork:
+        current, record = step.current, step.record
+        await self._jobs.prepare(workers)
+        await allow_journal_writes(current)
+        routes = await find_routes(self._context, workers, None)
+        renew_at = await self._grant(current, workers, routes)
+        if BATCH_LIMIT in step.known.lifted:
+            limits = dict.fromkeys(record.topics, int(step.known.lifted[BATCH_LIMIT]))
+        else:
+            found = await current.admin.describe_topic_configs(dict.fromkeys(record.topics, (BATCH_LIMIT,)))
+            limits = {
+                name: int(found[name][BATCH_LIMIT].value or 0) if found.get(name) else 0 for name in record.topics
+            }
+        name = f"{current.cluster.namespace}/{current.cluster.name}"
+        text = encode_assignment(build_standby_assignment(record, name, current.run_name, routes.target, limits))
+        return _StandbyWork(record, WorkerPlan(text, record.parallelism, epoch_of_digest(sha256(text))), renew_at)

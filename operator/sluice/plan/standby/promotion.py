@@ -1,0 +1,221 @@
+"""Whether a standby can be promoted now, and the next step of its promotion."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+from sluice.api.restore import RestoreFrom
+from sluice.api.standby import Promotion, PromotionMode
+from sluice.manifests.names import content_hash
+from sluice.plan.restore.frozen_plan import describe_holes
+from sluice.plan.restore.missing_records_confirmation import LEFT_BEHIND
+from sluice.plan.standby.handover import Handover, HandoverStage
+from sluice.plan.standby.progress import StandbyProgress, name_standby_holes
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.text import join_some, name_items
+from sluice.plan.times import describe_duration
+
+_LONGEST_DELAY: Final = timedelta(minutes=2)
+"""Nobody can write while the standby catches up with a closed primary, so it has to be close behind at the start."""
+_HOW_TO_CANCEL: Final = "To cancel the switchover and reopen the primary, remove spec.restoreFrom.promote"
+
+
+@dataclass(frozen=True)
+class PromotionBlockers:
+    """The reasons against a promotion.
+
+    Attributes:
+        problems: these stop the standby from following, so they block every promotion.
+        differences: the ways in which a switchover wouldn't be exact.
+        before_closing: further reasons not to close the primary now.
+        entries: the entries of ``allowMissing`` that these reasons ask for.
+    """
+
+    problems: Sequence[str]
+    differences: Sequence[str]
+    before_closing: Sequence[str]
+    entries: Sequence[str]
+
+    @property
+    def of_switchover(self) -> list[str]:
+        """The reasons why a switchover doesn't start."""
+        return [*self.problems, *self.differences, *self.before_closing]
+
+
+class PromotionAction(Enum):
+    """The next step of a promotion."""
+
+    NONE = auto()
+    APPROVE = auto()
+    """Wait for the approvals, and then write the promotion to the audit log and to the standby's record."""
+    REQUEST = auto()
+    """Ask the primary's operator to close the primary."""
+    WITHDRAW = auto()
+    """Take back a request that the primary hasn't accepted, until the blockers are gone."""
+    WAIT = auto()
+    BLOCK = auto()
+    """Wait for a person."""
+    CANCEL = auto()
+    TAKE_OVER = auto()
+
+
+class PromotionDecision(NamedTuple):
+    """An action, and the message for the status if the promotion can't continue immediately."""
+
+    action: PromotionAction
+    message: str = ""
+
+
+def find_wanted_promotion(spec: RestoreFrom | None, record: StandbyRecord) -> Promotion | None:
+    """The promotion in the spec, unless it was meant for another standby."""
+    return spec.promote if spec and spec.promote and spec.promote.standby_id == record.id else None
+
+
+def list_left_behind(spec: RestoreFrom) -> tuple[str, ...]:
+    """The unarchived topics that may remain on the primary."""
+    entries = sorted(set(spec.allow_missing or ()))
+    return tuple(entry.removeprefix(LEFT_BEHIND) for entry in entries if entry.startswith(LEFT_BEHIND))
+
+
+def hash_promotion(spec: RestoreFrom, record: StandbyRecord) -> str:
+    """The hash that approvals refer to. It includes no commit, which would change faster than anybody can approve."""
+    promotion = spec.promote.manifest() if spec.promote else None
+    return content_hash([promotion, list_left_behind(spec), record.cancellations])
+
+
+def is_own_request(handover: Handover, record: StandbyRecord) -> bool:
+    """Whether the promotion in the agreement is that of this standby."""
+    return handover.request is not None and handover.request.kafka_id == record.kafka_id
+
+
+def list_promotion_blockers(
+    spec: RestoreFrom,
+    record: StandbyRecord,
+    handover: Handover,
+    progress: StandbyProgress,
+    problems: Sequence[str],
+    delay: timedelta | None,
+) -> PromotionBlockers:
+    """The reasons against a promotion of a standby that has these ``problems``, and is ``delay`` behind."""
+    entries, before_closing = [], []
+    differences = [
+        f"{outdated}. Sluice fills such a topic again as soon as the archive has a complete restore point of it. To"
+        " fill it with the records that the archive has now, delete it on the standby"
+        for outdated in progress.list_outdated()
+    ]
+    if progress.mixed:
+        differences.append(
+            f"a client has written to {name_items('topic', progress.mixed)} on the standby. Stop that client, and then"
+            " delete each such topic on the standby, so that Sluice fills it again"
+        )
+    if progress.holes and (entry := name_standby_holes(record, progress.holes)) not in (spec.allow_missing or ()):
+        entries.append(entry)
+        differences.append(
+            f"the standby is missing records in the primary's offsets {describe_holes(progress.holes)}. To switch over"
+            f' without these records, add "{entry}" to spec.restoreFrom.allowMissing'
+        )
+    if is_own_request(handover, record) and handover.stage is not HandoverStage.REQUESTED:
+        return PromotionBlockers(problems, differences, (), entries)
+    if progress.filling:
+        before_closing.append(describe_filling(progress))
+    elif delay is not None and delay > _LONGEST_DELAY:
+        before_closing.append(
+            f"the standby is more than {describe_duration(_LONGEST_DELAY)} behind. Check the conditions of the"
+            " primary's Archive, and the logs of the standby's workers"
+        )
+    if handover.request is not None and not is_own_request(handover, record):
+        before_closing.append(f"a switchover to another standby, {handover.request.cluster}, is in progress")
+    if handover.primary is None:
+        before_closing.append(
+            "the primary's operator hasn't responded, so it isn't running or is too old for a switchover. Start it, or"
+            " upgrade it to the standby's version"
+        )
+    else:
+        before_closing += handover.primary.blockers
+        if left := sorted(set(handover.primary.unarchived) - set(list_left_behind(spec))):
+            asked = [f"{LEFT_BEHIND}{name}" for name in left]
+            entries += asked
+            before_closing.append(
+                f"the archive doesn't include the primary's {name_items('topic', left)}. Change spec.topics of the"
+                f" primary's Archive or, to leave these records behind, add {join_some(list(map(json.dumps, asked)))}"
+                " to spec.restoreFrom.allowMissing"
+            )
+    return PromotionBlockers(problems, differences, before_closing, entries)
+
+
+def describe_filling(progress: StandbyProgress) -> str:
+    """The topics that are being filled, in words."""
+    return f"{name_items('topic', progress.filling, 'are')} still being filled"
+
+
+def decide_promotion(
+    spec: RestoreFrom, record: StandbyRecord, handover: Handover, progress: StandbyProgress, blockers: PromotionBlockers
+) -> PromotionDecision:
+    """The next step for a standby whose agreement isn't `HandoverStage.PROMOTED`."""
+    wanted, approved = find_wanted_promotion(spec, record), record.promotion
+    is_approved = approved is not None and approved.request.id == hash_promotion(spec, record)
+    if wanted is not None and wanted.mode is PromotionMode.FAILOVER:
+        # It replaces a switchover without cancelling it, so that a primary that has closed remains closed.
+        if approved is None or not is_approved:
+            return PromotionDecision(PromotionAction.APPROVE)
+        # The groups' offsets come from the last applied commit, which has to know every partition.
+        commit = max([approved.commit, *(fill.commit for fill in record.fills.values())])
+        # In a disaster, a problem matters only if it keeps records from arriving.
+        return _decide_takeover("failover", progress, commit, () if progress.has_reached(commit) else blockers.problems)
+    if not is_approved and (approved is not None or is_own_request(handover, record)):
+        return PromotionDecision(PromotionAction.CANCEL)
+    if wanted is None:
+        return PromotionDecision(PromotionAction.NONE)
+    if approved is not None and handover.cancelled == approved.request.id:
+        if not handover.cancelled_because:  # this operator was interrupted while it cancelled the switchover
+            return PromotionDecision(PromotionAction.CANCEL)
+        message = (
+            f"the primary has cancelled the switchover: {handover.cancelled_because}. Remove spec.restoreFrom.promote"
+            " before you try again"
+        )
+        return PromotionDecision(PromotionAction.BLOCK, message)
+    stage = handover.stage if is_own_request(handover, record) else HandoverStage.OPEN
+    if stage in (HandoverStage.OPEN, HandoverStage.REQUESTED):
+        if (refusal := _explain_refusal(wanted, handover, blockers)) is not None:
+            is_requested = stage is HandoverStage.REQUESTED
+            return PromotionDecision(PromotionAction.WITHDRAW if is_requested else PromotionAction.BLOCK, refusal)
+        if stage is HandoverStage.OPEN:
+            return PromotionDecision(PromotionAction.REQUEST if is_approved else PromotionAction.APPROVE)
+    if stage is HandoverStage.CLOSED and handover.final is not None:
+        reasons = [*blockers.problems, *blockers.differences]
+        action, message = _decide_takeover("switchover", progress, handover.final.commit, reasons)
+        return PromotionDecision(action, f"the primary is closed, and {message}. {_HOW_TO_CANCEL}")
+    step = "to accept the request" if stage is HandoverStage.REQUESTED else "to close the primary"
+    detail = f": {handover.primary.waits_for}" if handover.primary and handover.primary.waits_for else ""
+    return PromotionDecision(
+        PromotionAction.WAIT, f"the switchover is waiting for the primary's operator {step}{detail}"
+    )
+
+
+def _explain_refusal(wanted: Promotion, handover: Handover, blockers: PromotionBlockers) -> str | None:
+    reasons = blockers.of_switchover
+    if handover.primary and (why := handover.primary.stop_clients_because) and not wanted.clients_stopped:
+        reasons.append(
+            f"Sluice can't close the primary: {why}. Stop all its clients, and then set"
+            " spec.restoreFrom.promote.clientsStopped: true"
+        )
+    if not reasons:
+        return None
+    return (
+        f"the switchover can't start, and the primary remains open: {'. Also, '.join(reasons)}. The switchover starts"
+        " automatically when this is resolved, unless you remove spec.restoreFrom.promote"
+    )
+
+
+def _decide_takeover(noun: str, progress: StandbyProgress, commit: int, reasons: Sequence[str]) -> PromotionDecision:
+    if reasons:
+        return PromotionDecision(PromotionAction.BLOCK, f"the {noun} can't finish: {'. Also, '.join(reasons)}")
+    if progress.has_reached(commit):
+        return PromotionDecision(PromotionAction.TAKE_OVER)
+    why = describe_filling(progress) if progress.filling else "the workers are copying the last archived records"
+    return PromotionDecision(PromotionAction.WAIT, f"the {noun} is waiting, because {why}")

@@ -1,0 +1,126 @@
+"""The state that a standby keeps in its own Kafka cluster: its topics, and the promotion that was approved."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import NamedTuple
+
+from sluice.api.replay_approval import ReplayApproval
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.manifests.names import content_hash
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
+from sluice.plan.standby.handover import PromotionRequest
+
+
+class PartitionFill(NamedTuple):
+    """The offsets ``[start, end)`` that worker ``shard`` copies as of ``commit``, before it follows later commits."""
+
+    start: int
+    end: int
+    commit: int
+    shard: int
+
+
+@dataclass(frozen=True)
+class StandbyTopic:
+    """A topic of the standby, which is a copy of the primary's topic with the id ``source_id``.
+
+    Attributes:
+        config: the settings that it gets at the promotion.
+        erasures: the number of the archive's erased keys that it is known not to contain.
+        outdated: the reason why it has to be filled again, if only the operator has noticed that reason.
+        has_other_records: a client of the standby has written to it.
+    """
+
+    name: str
+    source_id: str
+    target_id: str
+    replicas: int
+    config: Mapping[str, str]
+    erasures: int
+    is_journal: bool
+    fills: tuple[PartitionFill, ...] = ()
+    outdated: str = ""
+    has_other_records: bool = False
+
+    @property
+    def places(self) -> list[TopicPartition]:
+        """Its partitions."""
+        return [TopicPartition(self.name, number) for number in range(len(self.fills))]
+
+    @property
+    def is_compacted(self) -> bool:
+        """Whether Kafka compacts it."""
+        return "compact" in self.config.get(CLEANUP_POLICY, "")
+
+    def as_restored(self) -> RestoredTopic:
+        """The topic for the steps that a standby shares with a restore."""
+        starts, ends = [fill.start for fill in self.fills], [fill.end for fill in self.fills]
+        return RestoredTopic(
+            self.name, self.source_id, self.replicas, self.config, starts, ends, is_journal=self.is_journal
+        )
+
+
+@dataclass(frozen=True)
+class ApprovedPromotion:
+    """A promotion that is in the audit log. ``commit`` was the archive's newest, which a failover has to reach."""
+
+    request: PromotionRequest
+    approval: ReplayApproval | None
+    commit: int
+
+
+@dataclass(frozen=True)
+class StandbyRecord:
+    """A standby that has started. The workers' progress isn't in here, but in their committed positions.
+
+    Attributes:
+        archive: the name of the Archive object, for when ``restoreFrom`` has been removed.
+        cancellations: the number of cancelled promotions. Their approvals don't count for the next one.
+    """
+
+    archive: str
+    archive_id: str
+    timeline: int
+    primary_kafka_id: str
+    kafka_id: str
+    parallelism: int
+    start_time: str
+    approval: ReplayApproval | None
+    map_topic_id: str = ""
+    topics: Mapping[str, StandbyTopic] = field(default_factory=dict)
+    promotion: ApprovedPromotion | None = None
+    cancellations: int = 0
+
+    @property
+    def id(self) -> str:
+        """The id by which a promotion refers to this standby."""
+        return make_standby_id(self.archive_id, self.timeline, self.kafka_id)
+
+    @cached_property
+    def fills(self) -> dict[TopicPartition, PartitionFill]:
+        """The fill of each partition."""
+        topics = self.topics.values()
+        return {place: fill for topic in topics for place, fill in zip(topic.places, topic.fills, strict=True)}
+
+    @cached_property
+    def plan(self) -> RestorePlan:
+        """The topics, for the steps that a standby shares with a restore. It has no restore point and no groups."""
+        topics = [topic.as_restored() for _, topic in sorted(self.topics.items())]
+        return RestorePlan(self.archive_id, self.kafka_id, 0, 0, 0, self.parallelism, topics, {}, (), 0, ())
+
+    def with_topics(self, *topics: StandbyTopic) -> StandbyRecord:
+        """The record with these topics added or replaced."""
+        return replace(self, topics={**self.topics, **{topic.name: topic for topic in topics}})
+
+    def without_topics(self, names: Collection[str]) -> StandbyRecord:
+        """The record without these topics."""
+        return replace(self, topics={name: topic for name, topic in self.topics.items() if name not in names})
+
+
+def make_standby_id(archive_id: str, timeline: int, kafka_id: str) -> str:
+    """A promotion ends the archive generation, so no later standby has this id, even in the same Kafka cluster."""
+    return content_hash([archive_id, timeline, kafka_id])

@@ -1,0 +1,162 @@
+"""The status of a standby: while it follows, at its end, and afterwards."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Final
+
+from sluice.api.restore import RestoreFrom, RestorePhase, RestoreStatus
+from sluice.api.standby import (
+    MOST_LISTED,
+    PreviousPrimary,
+    PreviousPrimaryState,
+    PromotionMode,
+    StandbyState,
+    StandbyStatus,
+    StrandedRange,
+)
+from sluice.plan.archive.commits import RestorePoint
+from sluice.plan.restore.progress import Positions, count_bytes, count_records, measure_percent
+from sluice.plan.standby.handover import LossReport
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.text import format_count, join_some, name_items
+from sluice.plan.times import format_time
+
+_NEW_OFFSETS: Final = "The records have new offsets, so don't use offsets that you have stored outside Kafka"
+
+
+def describe_standby(record: StandbyRecord, positions: Positions, state: StandbyState) -> RestoreStatus:
+    """The part of the status that follows from the record and the positions."""
+    plan, promotion = record.plan, record.promotion
+    return RestoreStatus(
+        phase=RestorePhase.RUNNING,
+        kafka_id=record.kafka_id,
+        archive_id=record.archive_id,
+        plan_hash=promotion.request.id if promotion else record.id,
+        approval=promotion.approval if promotion else record.approval,
+        start_time=record.start_time,
+        topics=sum(not topic.is_journal for topic in plan.topics),
+        percent=measure_percent(plan, positions),
+        records=count_records(plan, positions),
+        bytes=count_bytes(plan, positions),
+        standby=StandbyStatus(
+            id=record.id,
+            state=state,
+            primary_kafka_id=record.primary_kafka_id,
+            timeline=record.timeline,
+            promotion=promotion.request.mode if promotion else None,
+        ),
+    )
+
+
+def update_standby(status: RestoreStatus, **fields: object) -> RestoreStatus:
+    """The status with other values in ``standby``."""
+    return status.model_copy(update={"standby": status.standby and status.standby.model_copy(update=fields)})
+
+
+def measure_delay_seconds(complete_until: str | None, now: datetime) -> int | None:
+    """The age of ``completeUntil``. That time is from the primary's clock, which may be a little ahead."""
+    return max(0, int((now - datetime.fromisoformat(complete_until)).total_seconds())) if complete_until else None
+
+
+def report_standby_interruption(status: RestoreStatus, why: str, now: datetime) -> RestoreStatus:
+    """The status of a standby that Sluice can't look at now. Its delay grows, and it can't be promoted."""
+    if status.standby is None:
+        return status
+    delay = measure_delay_seconds(status.standby.complete_until, now)
+    return update_standby(status, delay_seconds=delay, switchover_blockers=[why], failover_blockers=[why])
+
+
+def warn_of_ignored_fields(spec: RestoreFrom, record: StandbyRecord) -> list[str]:
+    """Warnings about parts of the spec that don't apply to this standby."""
+    warnings = []
+    if not spec.follow:
+        warnings.append(
+            "spec.restoreFrom.follow was removed, but the cluster remains a standby. To open the cluster, set follow"
+            " again and promote it"
+        )
+    if spec.promote is not None and spec.promote.standby_id != record.id:
+        warnings.append(
+            f"spec.restoreFrom.promote has no effect, because its standbyId is {spec.promote.standby_id}, and the id of"
+            f" this standby is {record.id}"
+        )
+    return warnings
+
+
+def warn_of_other_topics(point: RestorePoint) -> list[str]:
+    """A warning about the primary's topics that a restore point doesn't include."""
+    if not point.others:
+        return []
+    return [
+        (
+            f"this cluster doesn't have {format_count(point.others, 'topic')} of the primary that the archive didn't"
+            f" include or hadn't finished copying, such as {join_some(point.other_names)}"
+        )
+    ]
+
+
+def report_standby_end(
+    status: RestoreStatus, mode: PromotionMode | None, warnings: Sequence[str], now: datetime, *, is_whole: bool = False
+) -> RestoreStatus:
+    """The result of a promotion or, without a ``mode``, of a standby that was abandoned."""
+    if mode is PromotionMode.SWITCHOVER:
+        which = "all records" if is_whole else "all records that spec.restoreFrom.allowMissing doesn't list"
+        message = (
+            f"the switchover succeeded. This cluster is the primary and has {which}, and each consumer group continues"
+            " where it committed"
+        )
+    elif mode is PromotionMode.FAILOVER:
+        message = (
+            "the failover is complete, and this cluster is the primary. Records that were written after"
+            f" {status.point_time} may be missing, transactions of that time may be incomplete, and consumer groups"
+            " repeat the records that they processed after that time"
+        )
+    else:
+        message = (
+            "the standby was abandoned, so this cluster is now an independent copy that may be missing records. Sluice"
+            " hasn't closed the primary"
+        )
+    result = {
+        "phase": RestorePhase.COMPLETED if mode else RestorePhase.ABANDONED,
+        "message": f"{message}. {_NEW_OFFSETS}" + (". See status.restore.warnings" if warnings else ""),
+        "completion_time": format_time(now),
+        "warnings": list(warnings),
+    }
+    return status.model_copy(update=result if mode else result | {"standby": None})
+
+
+def describe_previous_primary(loss: LossReport | None, *, was_closed: bool) -> PreviousPrimary:
+    """The previous primary by its operator's report. Until that arrives, a switchover knows that it ``was_closed``."""
+    is_closed = loss.is_closed if loss else was_closed
+    state = PreviousPrimaryState.CLOSED if is_closed else PreviousPrimaryState.MAY_BE_OPEN
+    if is_closed:
+        message = "the previous primary is closed"
+    else:
+        why = "Sluice can't close it with ACLs" if loss else "its operator hasn't confirmed that it is closed"
+        message = f"the previous primary may still accept writes, because {why}. Make sure that no client uses it"
+    if loss is None:
+        return PreviousPrimary(state=state, message=message)
+    if offsets := sum(span.end - span.start for span in loss.stranded):
+        names = name_items("topic", sorted({span.topic for span in loss.stranded}))
+        message += (
+            f". It has {format_count(offsets, 'offset')} of {names} that the promotion didn't copy. To get the"
+            " ReplayJobs that copy them, run kubectl sluice standby show for that cluster"
+        )
+    stranded = [StrandedRange(**span._asdict()) for span in loss.stranded[:MOST_LISTED]]
+    return PreviousPrimary(state=state, message=message, stranded_offsets=offsets, stranded=stranded or None)
+
+
+def list_notes_when_ready(spec: RestoreFrom | None, restore: RestoreStatus) -> list[str]:
+    """The sentences that a restore adds to the ``Ready`` condition of a cluster that is ready."""
+    if restore.phase is not RestorePhase.COMPLETED:
+        return [restore.message]
+    if (standby := restore.standby) is None:
+        late = "spec.restoreFrom.follow has no effect, because it was set after the restore had started"
+        return [late] if spec and spec.follow else []
+    notes, previous = [], standby.previous_primary
+    if previous and (previous.state is PreviousPrimaryState.MAY_BE_OPEN or previous.stranded_offsets):
+        notes.append(previous.message)
+    if not standby.has_restore_point:
+        notes.append("the archive doesn't have a restore point of this cluster yet")
+    return notes

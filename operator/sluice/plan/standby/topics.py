@@ -1,0 +1,146 @@
+"""Which topics a standby needs, with which settings, and when it has to fill one again.
+
+A standby is only a cache of the archive. So there is one solution for a topic that has stopped being a true copy:
+delete it, and copy it again from the newest restore point. This is called a *refill*.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.plan.archive.amendments import ErasedKey
+from sluice.plan.archive.commits import ArchiveCommit, PartitionId, TopicAtPoint
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.restore import targets
+from sluice.plan.restore.progress import Positions
+from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
+
+_OUTDATED: Final = {
+    "Replaced": "the primary has lost records in an unclean leader election",
+    "Compacted": "the archive may have missed tombstones",
+    "Expired": "records expired from the archive before the standby had copied them",
+}
+"""The reasons for which a worker stops following a partition, by the word in its note."""
+
+
+class TopicRemoval(NamedTuple):
+    """The reason to delete a topic. Unless it ``is_urgent``, the archive must be able to fill it again completely."""
+
+    reason: str
+    is_urgent: bool
+
+
+def list_wanted_topics(
+    topics: Sequence[TopicAtPoint], primary_defaults: Mapping[str, str], own_defaults: Mapping[str, str]
+) -> dict[str, TopicAtPoint]:
+    """The ``topics`` of a restore point by name, with the primary's defaults wherever the standby has other ones.
+
+    Otherwise, a standby whose brokers keep records for a week would delete most of a primary that keeps them for a
+    year, as soon as it is promoted.
+    """
+    differing = {key: value for key, value in primary_defaults.items() if own_defaults.get(key) != value}
+    return {topic.name: replace(topic, config={**differing, **topic.config}) for topic in topics}
+
+
+def list_standby_settings(topic: StandbyTopic, lifted: Mapping[str, str], replicas: int) -> dict[str, str]:
+    """A topic's settings until the promotion.
+
+    Kafka compacts the topic, but applies no retention. Instead, the operator deletes the records that the primary has
+    deleted. So the standby can't lose records to a retention that the primary has raised, or while the primary is down.
+    """
+    restored = topic.as_restored()
+    settings = targets.list_final_settings(restored, replicas)
+    settings |= targets.list_running_settings(restored, lifted, replicas)
+    if topic.is_compacted and not topic.is_journal:
+        settings[CLEANUP_POLICY] = "compact,delete"  # without "delete", Kafka rejects requests to delete records
+    return settings
+
+
+def follow_settings(topic: StandbyTopic, wanted: TopicAtPoint) -> StandbyTopic:
+    """The topic with the primary's newest settings."""
+    changed = replace(topic, config=wanted.config, replicas=wanted.replicas)
+    if topic.is_compacted and not changed.is_compacted:
+        # The standby learns of this late, and may have compacted records that the primary now keeps.
+        return replace(changed, outdated="the primary has stopped compacting it, for example for a hold")
+    return changed
+
+
+def has_erased_key(topic: StandbyTopic, erased: Sequence[ErasedKey]) -> bool:
+    """Whether the topic may contain a key that was erased. An old entry no longer lists its topics."""
+    return not topic.is_journal and any(
+        not key.ends or any(place.topic_id == topic.source_id for place in key.ends) for key in erased[topic.erasures :]
+    )
+
+
+def explain_outdated(topic: StandbyTopic, positions: Positions) -> str:
+    """The reason why a topic is no longer a true copy; empty if it is one."""
+    words = (positions[place].note.outdated for place in topic.places if place in positions)
+    return topic.outdated or next((_OUTDATED.get(word, word) for word in words if word), "")
+
+
+def decide_removal(
+    topic: StandbyTopic,
+    wanted: TopicAtPoint | None,
+    found: TopicDescription | None,
+    newest: ArchiveCommit,
+    positions: Positions,
+    erased: Sequence[ErasedKey],
+) -> TopicRemoval | None:
+    """Compare a topic with the ``wanted`` one of the restore point in ``newest``, and the one ``found`` in Kafka."""
+    if wanted is None and not _is_still_archived(topic, newest):
+        return TopicRemoval("it was deleted on the primary, or is no longer archived", True)
+    if wanted is not None and wanted.topic_id != topic.source_id:
+        return TopicRemoval("it was deleted and created again on the primary", True)
+    if has_erased_key(topic, erased):
+        return TopicRemoval("a key was erased", True)
+    if found is None or found.id != topic.target_id:
+        return TopicRemoval("it was deleted on the standby", True)
+    if any(place not in positions for place in topic.places):
+        return TopicRemoval("the workers' committed offsets were deleted or have expired", True)
+    if wanted is None:
+        return None
+    if len(found.partitions) > len(wanted.ends):
+        return TopicRemoval("somebody has added partitions on the standby", False)
+    if why := explain_outdated(topic, positions):
+        # A refill from a restore point before the gap would only stop at the same gap again.
+        stops = [
+            max(positions[place].note.commit, fill.commit)
+            for place, fill in zip(topic.places, topic.fills, strict=True)
+            if positions[place].note.outdated
+        ]
+        return TopicRemoval(why, False) if newest.number > max(stops, default=0) else None
+    for place, start, end in zip(topic.places, wanted.starts, wanted.ends, strict=False):
+        # The catalog doesn't know which objects are damaged, so a refill because of damage could repeat for ever.
+        missing = None if positions[place].counts.invalid else positions[place].note.missing
+        if missing is not None and start < missing[1] <= end:
+            return TopicRemoval("the archive now contains records that it was missing", False)
+    return None
+
+
+def _is_still_archived(topic: StandbyTopic, newest: ArchiveCommit) -> bool:
+    """For a short time, the archive writer keeps a deleted topic's positions, and reports the topic as stuck."""
+    first = PartitionId(topic.source_id, 0)
+    return first in newest.positions and first not in newest.stuck
+
+
+def add_fills(
+    record: StandbyRecord, topics: Collection[StandbyTopic], wanted: Mapping[str, TopicAtPoint], newest: ArchiveCommit
+) -> StandbyRecord:
+    """The record with all ``wanted`` partitions of these ``topics``. Each goes to the worker that has the fewest."""
+    loads = Counter(fill.shard for fill in record.fills.values())
+    extended = []
+    for topic in topics:
+        fills, at_point = list(topic.fills), wanted[topic.name]
+        for number in range(len(fills), len(at_point.ends)):
+            shard = min(range(record.parallelism), key=loads.__getitem__)
+            loads[shard] += 1
+            # A commit can contain records after its restore point, and the next commit continues after these.
+            position = newest.positions.get(PartitionId(topic.source_id, number))
+            end = max(at_point.ends[number], position.offset if position else 0)
+            fills.append(PartitionFill(at_point.starts[number], end, newest.number, shard))
+        extended.append(replace(topic, fills=tuple(fills)))
+    return record.with_topics(*extended)

@@ -1,0 +1,103 @@
+"""A standby's operator with the real workers and the real archive writer. Tests play the primary's operator."""
+
+from dataclasses import replace
+
+from sluice.plan.standby.handover import FinalState, HandoverStage, PrimaryReport
+from tests.simulation.kafka.topics import print_id
+from tests.support.restore_points import take_point
+from tests.unit.engine.archive.archives import open_bucket
+from tests.unit.engine.restore.restores import (
+    RESTORE,
+    advance,
+    archive_kafka,
+    lose_everything,
+    pass_time,
+    read_records,
+    read_restore,
+    read_unconsumed,
+)
+from tests.unit.engine.world import CLUSTER
+
+FOLLOW = RESTORE | {"follow": True}
+PRIMARY = "primary:1"
+
+
+async def create_standby(world, restore=FOLLOW, **spec):
+    """The world's Kafka becomes ``world.primary``, and a new one takes its place."""
+    await archive_kafka(world)
+    world.primary = await lose_everything(world, restore, **spec)
+    world.network.add(PRIMARY, world.primary)
+    await change_handover(world, primary=PrimaryReport())
+    await world.settle(CLUSTER)  # the first reconciliation only makes the cluster's other objects wait
+    return world.primary
+
+
+async def start_standby(world, restore=FOLLOW, **spec):
+    primary = await create_standby(world, restore, **spec)
+    await advance(world, 2)
+    assert world.condition(CLUSTER) == ("True", "Following"), read_restore(world)
+    return primary
+
+
+def find_topic_id(kafka, name):
+    topic_id = kafka.topics[name].id
+    return topic_id if isinstance(topic_id, str) else print_id(topic_id)
+
+
+async def archive_primary(world):
+    await pass_time(world, 1)
+    names = {find_topic_id(world.primary, name): name for name in world.primary.topics if not name.startswith("__")}
+    return await take_point(world.bucket().open, PRIMARY, world.primary.cluster_id, names, world.folder)
+
+
+async def follow(world):
+    """Archive the primary, and give the standby time to copy the records and to set the groups."""
+    await archive_primary(world)
+    await advance(world, 2)
+    await pass_time(world, 30)
+    return await advance(world, 1, workers=False)
+
+
+async def read_handover(world):
+    return await (await open_bucket(world)).handovers.read(1)
+
+
+async def change_handover(world, **fields):
+    await (await open_bucket(world)).handovers.write(1, replace(await read_handover(world), **fields))
+
+
+async def close_primary(world):
+    """Respond to a request as the primary's operator does."""
+    assert (await read_handover(world)).stage is HandoverStage.REQUESTED, read_restore(world)
+    commit, groups = await archive_primary(world), {}
+    for name, group in world.primary.groups.items():
+        for (topic, number), offset in group.offsets.items():
+            groups.setdefault(name, {}).setdefault(find_topic_id(world.primary, topic), {})[number] = offset
+    await change_handover(world, stage=HandoverStage.CLOSED, final=FinalState(commit.number, groups))
+
+
+def read_standby(world):
+    return read_restore(world)["standby"]
+
+
+def change_restore_from(world, **fields):
+    world.merge(CLUSTER, {"spec": {"restoreFrom": fields}})
+
+
+def promote(world, mode="Switchover", **fields):
+    change_restore_from(
+        world, promote={"mode": mode, "standbyId": read_standby(world)["id"], "reason": "INC-1"} | fields
+    )
+
+
+def check_copy(world):
+    """The standby has the primary's topics and records, and each group has the same records left to read."""
+
+    def describe(kafka):
+        own = ("__", "sluice-")
+        return (
+            {name: read_records(kafka, name) for name in kafka.topics if not name.startswith(own)},
+            {n: read_unconsumed(kafka, n) for n, of in kafka.groups.items() if of.offsets and not n.startswith(own)},
+        )
+
+    assert describe(world.kafka) == describe(world.primary), read_restore(world)
