@@ -80,8 +80,11 @@ class StandbySource(RestoreSource):
             self._end_fill(place, copy.position)
             note = self._notes[place]
             needed = note.commit + 1 if note.commit else partition.commit
+            # Allowing a lost commit gives up all earlier ones. A filled partition keeps their records and continues,
+            # because a new fill couldn't get them back.
+            amendments = self._repository.catalog.amendment_chain.amendments if note.commit else self._amendments
             # One check is enough, because a change of the expiry ends the session.
-            if needed < self._amendments.expiry.first_commit_of(place.topic_id) and not note.outdated:
+            if needed < amendments.expiry.first_commit_of(place.topic_id) and not note.outdated:
                 self._add_note(place, note._replace(outdated=GapCause.EXPIRED.value))
             elif copy.source in recent:
                 self._add_note(place, note._replace(is_refused=True))
