@@ -49,6 +49,8 @@ class AuditFact(StrEnum):
     LOGIN_ROTATED = "LoginRotated"
     """A User got a new login (`job` is the User)."""
     LOGINS_REVOKED = "LoginsRevoked"
+    REVOCATION_FOLLOWED = "RevocationFollowed"
+    """A standby has carried out a revocation of its primary (`job` is the standby's MessagingCluster)."""
     LOGIN_ENDED = "LoginEnded"
     PASSWORD_CHANGED = "PasswordChanged"  # noqa: S105 - a name
     """A login gets a password that somebody has written into the Secret (`job` is the User)."""
@@ -80,6 +82,10 @@ class AuditFact(StrEnum):
     ROOT_KEY_VERSIONS_DESTROYED = "RootKeyVersionsDestroyed"
     ARCHIVE_KEYS_REPLACED = "ArchiveKeysReplaced"
     COMMIT_SEEN = "CommitSeen"
+    SWITCHOVER_ACCEPTED = "SwitchoverAccepted"
+    """A primary is about to be closed for its standby (`job` is the Archive)."""
+    PRIMARY_REOPENED = "PrimaryReopened"
+    PRIMARY_REPLACED = "PrimaryReplaced"
 
 
 REPLAY_FACTS: Final = frozenset(

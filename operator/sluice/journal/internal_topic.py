@@ -15,6 +15,7 @@ from sluice.kafka.errors import SETTING_REFUSED, KafkaError, KafkaRefusedError, 
 from sluice.kafka.feature_support import require_support
 from sluice.kafka.record_errors import DeniedError, DoubtError, ReplayError
 from sluice.kafka.records.batch import split_batches
+from sluice.kafka.records.committed import walk_batches
 from sluice.kafka.records.records import Record, content_of, each_record, key_and_value, write_batch
 from sluice.kafka.wire.fetch_loop import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
@@ -240,6 +241,9 @@ class InternalTopic:
     async def records(self) -> AsyncGenerator[KeyAndValue]:
         """Yield the key and value of every record that the topic has now, in order; nothing if it doesn't exist.
 
+        The workers of restores and standbys write in transactions. Aborted records are left out, and the read stops
+        before an open transaction.
+
         The topic can be larger than memory, so only one Fetch response is kept at a time, and other tasks run in
         between. A caller that may stop early uses `contextlib.aclosing`, which closes the connections.
 
@@ -263,14 +267,15 @@ class InternalTopic:
                 async for answer in read_range(cluster, leader, left, _FETCH_BYTES, _MAX_WAIT_MS):
                     for part in answer:
                         check_error_code(part.error, f"reading {self.name}")
-                        for batch in split_batches(part.records, self.name):
-                            for record in () if batch.control else each_record(batch):
+                        batches = split_batches(part.records, self.name)
+                        for batch, following, is_committed in walk_batches(batches, left.position, end, part.aborted):
+                            for record in each_record(batch) if is_committed else ():
                                 if record.offset >= left.position:
                                     yield key_and_value(record.content)
                                 if (step_bytes := step_bytes + len(record.content) + _RECORD_BYTES) >= _STEP_BYTES:
                                     step_bytes = 0
                                     await asyncio.sleep(0)
-                            left.position = max(left.position, batch.next_offset)
+                            left.position = following
                     if left.position > position:
                         moved_at, position = clock(), left.position
                     elif clock() - moved_at < _STALLED_SECONDS:

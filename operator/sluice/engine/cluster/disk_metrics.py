@@ -18,7 +18,7 @@ from sluice.observability.metrics import Labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, assess_disk, warn_of_full_disk
 from sluice.plan.cluster.volume_limits import find_grow_to
 from sluice.plan.replicas.follower_lag import LaggingReplica, find_lagging_replicas, largest_lags, logs_to_compare
-from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
+from sluice.plan.standby.started import is_being_filled
 
 _LOG = logging.getLogger(__name__)
 
@@ -57,7 +57,7 @@ class DiskMonitor:
         # A broker that has just failed to answer isn't waited for again.
         lagging = find_lagging_replicas((await snapshot.topics()).values(), {log_dir.broker for log_dir in log_dirs})
         lags = await _measure_lags(cluster, snapshot, lagging)
-        copying = serving if is_moving or waits_for_restore(cluster) else {replica.broker for replica in lagging}
+        copying = serving if is_moving or is_being_filled(cluster) else {replica.broker for replica in lagging}
         self._at[cluster.key] = now
         size: dict[Labels, float] = {}
         free: dict[Labels, float] = {}

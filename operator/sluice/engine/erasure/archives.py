@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, cast
 
 from sluice.api.erasure import Copy, ErasureInArchive, ErasurePlan
@@ -31,10 +32,13 @@ from sluice.plan.archive.health import read_time
 from sluice.plan.archive.reencryption_schedule import promise_unreadable
 from sluice.plan.archive.topic_selection import select_topics
 from sluice.plan.archive.writer_full_copy_decisions import format_key_day
-from sluice.plan.erasure.archives import are_removed
+from sluice.plan.erasure import standbys
+from sluice.plan.erasure.archives import are_removed, list_hidden
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan
 from sluice.plan.erasure.refusal import ErasureTarget
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.restore.objects_waiting_for_restore import ENDED
+from sluice.plan.standby.handover import Handover, HandoverStage
 from sluice.plan.text import name_items
 from sluice.plan.times import format_time
 
@@ -78,7 +82,13 @@ class ErasureArchives:
             timelines, archive_id = repository.catalog.amendments.timelines, repository.identity.archive_id
             opened.add(archive_id)
             has_topic = any(topic.name == name for topic in await repository.catalog.topics())
-            if timelines and timelines[-1].kafka_id == target.kafka:
+            handover = await _read_handover(repository, target.kafka)
+            if has_topic:
+                foreign += await self._list_related(repository, handover, target.kafka)
+            if (new_primary := standbys.name_new_primary(handover)) is not None:
+                if has_topic:
+                    foreign.append(Copy(where=str(archive.key), why=standbys.describe_replacement(new_primary)))
+            elif timelines and timelines[-1].kafka_id == target.kafka:
                 if has_topic or self._selects(archive, target):
                     found.setdefault(archive_id, ErasureInArchive(name=archive.name, archive_id=archive_id))
             elif has_topic:
@@ -100,6 +110,22 @@ class ErasureArchives:
             )
             foreign.append(Copy(where=f"archive {own.archive_id}", why=why))
         return list(found.values()), [*foreign, *self._list_rehearsals(found, target)]
+
+    async def explain_replaced(self, target: ErasureTarget) -> str | None:
+        """The reason to stop, if a standby was promoted after the search.
+
+        Raises:
+            WaitingError: a switchover has closed this cluster. Hiding a key now would make the standby copy the topic
+                again, while clients can use neither cluster.
+        """
+        for entry in self.erasure.status.archives:
+            handover = await _read_handover(await self._open(entry), target.kafka)
+            if (new_primary := standbys.name_new_primary(handover)) is not None:
+                return standbys.describe_replacement(new_primary)
+            if handover.stage in (HandoverStage.CLOSING, HandoverStage.CLOSED):
+                message = f"the erasure is waiting, because {self.cluster.key} is closed for a switchover"
+                raise WaitingError(Reason.PROGRESSING, message, 10.0)
+        return None
 
     async def list_unreached(self, target: ErasureTarget) -> list[Copy]:
         """The places that `find` lists, and the archives that have taken up the topic since the search."""
@@ -232,6 +258,19 @@ class ErasureArchives:
     def _id(self) -> str:
         return cast("ErasurePlan", self.erasure.status.plan).hash
 
+    async def _list_related(self, repository: ArchiveRepository, handover: Handover, kafka_id: str) -> list[Copy]:
+        """The standbys, if the archive hides the key from them, and the clusters that a promotion has left behind."""
+        archive_id = repository.identity.archive_id
+        is_hidden = any(entry.archive_id == archive_id for entry in list_hidden(self.erasure.status))
+        copies = standbys.list_standby_copies(handover) if is_hidden or standbys.name_new_primary(handover) else []
+        for timeline, following in pairwise(repository.catalog.amendments.timelines):
+            if following.kafka_id != kafka_id:
+                continue
+            if (before := await repository.handovers.read(timeline.number)).stage is HandoverStage.PROMOTED:
+                copies.append(standbys.make_previous_primary_copy(self.erasure.spec.topic, timeline.kafka_id))
+                copies += standbys.list_standby_copies(before)
+        return copies
+
     def _list_rehearsals(self, found: Mapping[str, ErasureInArchive], target: ErasureTarget) -> Iterator[Copy]:
         """The topic in other Kafkas that were restored from these archives before they hid the key."""
         hidden = {
@@ -240,6 +279,8 @@ class ErasureArchives:
         for body in sorted(self.context.index.list("MessagingCluster"), key=key_of):
             restore = (body.get("status") or {}).get("restore") or {}
             start, source = restore.get("startTime"), found.get(restore.get("archiveId", ""))
+            if "standby" in restore and restore.get("phase") not in ENDED:
+                continue  # `_list_related` lists it
             is_other = restore.get("kafkaId") != target.kafka
             if start and source and is_other and start <= hidden.get(source.archive_id, start):
                 where = f"topic {self.erasure.spec.topic} of {key_of(body)}"
@@ -310,6 +351,12 @@ class ErasureArchives:
                     read = sum(min(each.position, each.end) for each in known.values())
                     raise UnfinishedError(100 * read // max(1, sum(each.end for each in known.values())))
         return list(known.values())
+
+
+async def _read_handover(repository: ArchiveRepository, kafka_id: str) -> Handover:
+    """The agreement with the standbys of the last archive generation of this Kafka cluster."""
+    own = [timeline.number for timeline in repository.catalog.amendments.timelines if timeline.kafka_id == kafka_id]
+    return await repository.handovers.read(own[-1]) if own else Handover()
 
 
 async def _find_expired_topics(repository: ArchiveRepository) -> list[str]:

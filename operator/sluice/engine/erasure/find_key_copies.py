@@ -13,6 +13,7 @@ from sluice.api.erasure import Copy
 from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of, with_source_topic
 from sluice.engine.erasure.stray_folders import find_stray_copies
 from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.errors import ClusterStandbyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditFact
@@ -93,6 +94,8 @@ async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: by
 
     clusters, replays, unknown = declared.clusters, [*declared.replays], []
     for cluster, answer in zip(clusters, await call_each(clusters, read, _AT_ONCE), strict=True):
+        if isinstance(answer, ClusterStandbyError):
+            continue  # no replay has run there
         if isinstance(answer, Exception):
             logger.warning("%s: the replays of %s aren't known: %r", erasure.key, cluster, answer)
             why = "Sluice couldn't read its audit log or ledger, so earlier replays into this cluster aren't listed"

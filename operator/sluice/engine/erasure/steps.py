@@ -94,8 +94,8 @@ class ErasureRun:
         """
         actions: dict[ErasureStep, Sequence[Callable[[], Awaitable[Outcome | None]]]] = {
             ErasureStep.SEARCH: [self._search],
-            ErasureStep.BEGIN: [self._await_approval, self._begin],
-            ErasureStep.HIDE: [self._await_approval, self._hide_without_compaction],
+            ErasureStep.BEGIN: [self._await_approval, self._require_primary, self._begin],
+            ErasureStep.HIDE: [self._await_approval, self._require_primary, self._hide_without_compaction],
             ErasureStep.MARK: [self._hide_searched, self._apply_settings, self._write_first_tombstones],
             ErasureStep.START_ROLL: [self._apply_settings, self._start_roll],
             ErasureStep.AWAIT_ROLL: [self._apply_settings, self._await_roll],
@@ -182,6 +182,13 @@ class ErasureRun:
         await self._save(plan=plan)
         await self._save_result(result)
 
+    async def _require_primary(self) -> Outcome | None:
+        """Wait or stop before the first audit entry, which a closed primary would have to hand over too."""
+        if (why := await self._archives.explain_replaced(self.target)) is None:
+            return None
+        await self._refuse(why)
+        return KEEP_READING
+
     async def _hide_searched(self) -> Outcome | None:
         return None if await self._hide(self._plan, dict(enumerate(self._plan.ends))) else KEEP_READING
 
@@ -189,7 +196,8 @@ class ErasureRun:
         """Have all archives hide the key below these offsets. False if the erasure has ended instead, as for a hold."""
         if not self.erasure.status.archives:
             return True
-        if (why := await self._explain_kept_in_archives(plan)) is not None:
+        why = await self._archives.explain_replaced(self.target) or await self._explain_kept_in_archives(plan)
+        if why is not None:
             await self._refuse(why)
             return False
         await read_fresh(self.context, self.erasure)
@@ -203,7 +211,10 @@ class ErasureRun:
                 await self._save_archive(number, begun, await self._archives.hide(entry, places, key))
         for entry in self.erasure.status.archives:
             await self._archives.stop_readers(entry)
-        return True
+        # A standby that was promoted in the meantime may have opened before the key was hidden.
+        if (why := await self._archives.explain_replaced(self.target)) is not None:
+            await self._refuse(why)
+        return why is None
 
     async def _save_archive(self, number: int, entry: ErasureInArchive, amendments: int | None) -> None:
         """Save an archive's part. Searches keep their progress, so that a wait for workers repeats none."""

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final
 
 from sluice.api.objects import Cluster, Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY
-from sluice.engine.hold.audit import audit_hold_end, audit_hold_start, read_holds_in_force
+from sluice.engine.hold.audit import audit_hold_end, audit_hold_start, read_holds_in_force, read_previous_policies
 from sluice.engine.hold.deletion_guard import DeletionPolicyGuard
 from sluice.engine.hold.observation import HoldObservation, first_offsets, observe_held_topics
 from sluice.engine.hold.refusal import find_hold_refusal
@@ -31,10 +31,11 @@ from sluice.plan.external_kafka_capabilities import explain_ignored_acls
 from sluice.plan.hold.deletion_guard import POLICY, protection_of
 from sluice.plan.hold.held_topics import held_topic_names
 from sluice.plan.hold.release import explain_lost_hold, find_hold_end
-from sluice.plan.hold.steps import HoldMemory, HoldState, HoldStep, next_hold_step
+from sluice.plan.hold.steps import HoldMemory, HoldState, HoldStep, has_empty_policy, next_hold_step
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.read_only import describe_pending_changes, is_read_only, says_read_only
+from sluice.plan.standby.started import get_standby_status
 
 logger = logging.getLogger(__name__)
 
@@ -160,6 +161,7 @@ class HoldSync:
             await self._observe()
             if self.observed.agreed and not await self._follow_restore():
                 await self._refuse_new_holds()
+                await self._inherit_policies()
                 await self._audit_ends()
                 if (changes := self._decide()) is None:
                     return
@@ -228,6 +230,16 @@ class HoldSync:
                 self.refused[hold.key] = error
             elif self.why_no_acls.pop(self.cluster.key, None) is not None:  # Sluice may have become a super user since
                 await self._observe()
+
+    async def _inherit_policies(self) -> None:
+        """On a promoted standby, look up the policies that the previous primary's holds have emptied."""
+        facts, recorded = self.observed.facts, {topic.name for hold in self.holds for topic in hold.status.topics}
+        new = {name for hold in self.holds for name in self._state_of(hold).topics if name in facts.topics} - recorded
+        emptied = {name for name in new if has_empty_policy(facts.config[name])}
+        if emptied and get_standby_status(self.cluster) is not None:
+            policies = await read_previous_policies(self.context, self.admin)
+            inherited = {name: policies[name] for name in emptied & policies.keys()}
+            self.observed = replace(self.observed, facts=replace(facts, inherited=inherited))
 
     async def _audit_ends(self) -> None:
         """Write to the audit log which holds are over, before anything is undone."""

@@ -18,6 +18,7 @@ from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.read_only import is_read_only
+from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
 from sluice.plan.times import format_time
 
 if TYPE_CHECKING:
@@ -31,6 +32,12 @@ _CHECK_EVERY: Final = timedelta(hours=1)
 FEW_ENTRIES: Final = 1000
 _REMEMBERED_FOR: Final = timedelta(days=1)
 """Time for which the id of a written entry is kept after a reconciliation last asked for it."""
+
+
+def _may_protect(cluster: Cluster) -> bool:
+    """Whether to deny everybody else to write to the journal. On a standby, that would stop the workers."""
+    follows = cluster.spec.restore_from is not None and cluster.spec.restore_from.follow
+    return cluster.spec.external is None and not (follows and waits_for_restore(cluster))
 
 
 class AuditService:
@@ -132,7 +139,7 @@ class AuditService:
         new = [(about, self._record(about, entry)) for about, entry in entries if self.is_unwritten(about, entry)]
         if not new:
             return
-        if cluster.spec.external is None and self._protected.get(cluster.key) != cluster.uid:
+        if _may_protect(cluster) and self._protected.get(cluster.key) != cluster.uid:
             await protect_internal_topics(admin, (TOPIC, LEDGER))
             self._protected[cluster.key] = cluster.uid
         await self._open(new[0][0], cluster, admin).write([record for _, record in new])

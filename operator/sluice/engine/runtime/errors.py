@@ -67,6 +67,17 @@ class ClusterRestoringError(ClusterNotReadyError):
         self.reason = Reason.RESTORING
 
 
+class ClusterStandbyError(ClusterNotReadyError):
+    """The MessagingCluster is a standby. Objects wait for months, and the promotion wakes them, so retries are rare."""
+
+    def __init__(self, namespace: str, name: str) -> None:
+        message = (
+            f"MessagingCluster {namespace}/{name} is a standby, so this object has no effect until that cluster is "
+            "promoted. In the meantime, the standby copies topics, committed offsets and holds from the primary"
+        )
+        WaitingError.__init__(self, Reason.STANDBY, message, retry_after=300.0)
+
+
 class ClusterRefusesNamespaceError(WaitingError):
     """The MessagingCluster doesn't allow objects of that namespace."""
 

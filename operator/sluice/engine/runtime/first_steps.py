@@ -75,11 +75,13 @@ async def resolve_cluster(scan: ClusterScan[Any]) -> Results:
     return errors
 
 
-async def connect_to_cluster(scan: ClusterScan[Any]) -> Results:
+async def connect_to_cluster(scan: ClusterScan[Any], *, allow_standby: bool = False) -> Results:
     """Step, after `resolve_cluster`: objects wait while their cluster isn't ready."""
     first = scan.resources[0]
     try:
-        scan.admin = await scan.context.clusters.connect(first.spec.cluster_ref, first.namespace)
+        scan.admin = await scan.context.clusters.connect(
+            first.spec.cluster_ref, first.namespace, allow_standby=allow_standby
+        )
     except WaitingError as error:
         return {resource.key: error for resource in scan.resources}
     return {}

@@ -23,6 +23,7 @@ from sluice.engine.runtime.errors import (
     ClusterNotReadyError,
     ClusterRefusesNamespaceError,
     ClusterRestoringError,
+    ClusterStandbyError,
     WaitingError,
 )
 from sluice.engine.runtime.index import Index
@@ -35,6 +36,7 @@ from sluice.kube.pki import only_certificates
 from sluice.plan.ownership import allows_namespace, find_meant_cluster
 from sluice.plan.read_only import is_read_only
 from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
+from sluice.plan.standby.started import is_standby
 
 _LOG = logging.getLogger(__name__)
 
@@ -107,8 +109,10 @@ class KafkaClients:
             raise ClusterNotReadyError(cluster.namespace, cluster.name, "it is being deleted")
         return cluster
 
-    async def connect(self, reference: ClusterReference, namespace: str) -> KafkaAdmin:
+    async def connect(self, reference: ClusterReference, namespace: str, *, allow_standby: bool = False) -> KafkaAdmin:
         """The admin client of the cluster that an object in ``namespace`` refers to.
+
+        Only Users set ``allow_standby``. All other objects wait until a standby is promoted.
 
         Raises:
             ClusterNotFoundError: there is none.
@@ -120,9 +124,9 @@ class KafkaClients:
         cluster = self.resolve(reference, namespace)
         if cluster.spec.external is None and not any(node.ready for node in cluster.status.nodes):
             raise ClusterNotReadyError(cluster.namespace, cluster.name, "none of its nodes is ready yet")
-        return await self._connect_to_same_kafka(cluster)
+        return await self._connect_to_same_kafka(cluster, allow_standby=allow_standby)
 
-    async def connect_for_cleanup(self, key: Key) -> tuple[Cluster, KafkaAdmin]:
+    async def connect_for_cleanup(self, key: Key, *, allow_standby: bool = False) -> tuple[Cluster, KafkaAdmin]:
         """A cluster and its admin client for cleanups, even if the cluster no longer allows the object's namespace.
 
         Raises:
@@ -131,7 +135,7 @@ class KafkaClients:
             KafkaError: an external Kafka doesn't return its cluster id.
         """
         cluster = self._get_cluster(key)
-        return cluster, await self._connect_to_same_kafka(cluster)
+        return cluster, await self._connect_to_same_kafka(cluster, allow_standby=allow_standby)
 
     async def admin_of(self, key: Key) -> KafkaAdmin:
         """The admin client of a MessagingCluster, without checks of readiness, namespaces or Kafka's cluster id.
@@ -211,14 +215,17 @@ class KafkaClients:
             raise ClusterNotFoundError(key.namespace, key.name)
         return cluster
 
-    async def _connect_to_same_kafka(self, cluster: Cluster) -> KafkaAdmin:
+    async def _connect_to_same_kafka(self, cluster: Cluster, *, allow_standby: bool) -> KafkaAdmin:
         """The admin client, after checking that an external Kafka still has the cluster id in the status.
 
         An address that was mistyped or given to another Kafka must not have topics and rights made or deleted there.
         All objects connect through here, so this is also where they wait for a restore.
         """
         if waits_for_restore(cluster) and not cluster.deleting:
-            raise ClusterRestoringError(cluster.namespace, cluster.name)
+            if not is_standby(cluster):
+                raise ClusterRestoringError(cluster.namespace, cluster.name)
+            if not allow_standby:
+                raise ClusterStandbyError(cluster.namespace, cluster.name)
         admin = await self._get_admin(cluster)
         known, connection = cluster.status.cluster_id, self._connections.get(cluster.key)
         if cluster.spec.external is None or known is None or connection is None:

@@ -321,6 +321,7 @@ class ReconcileLoop:
         series: dict[tuple[str, ...], float] = {
             (key.kind, key.namespace, key.name, condition["type"], condition["status"], condition["reason"]): 1
             for condition in filter(status.is_failing, conditions)
+            if condition["reason"] != Reason.STANDBY
         }
         metrics.replace(key, metrics.condition_failing, series)
 

@@ -11,6 +11,7 @@ from sluice.api.objects import Key, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS
 from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.engine.hold.audit import read_holds_in_force
 from sluice.engine.runtime.bulk import PLANNED_AT_ONCE
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.holds import all_overrides, read_held_topics
@@ -22,7 +23,8 @@ from sluice.kafka.feature_support import find_support_error
 from sluice.plan.hold.steps import has_empty_policy
 from sluice.plan.kafka_types import ClusterDescription, ConfigValue, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.required_kafka_requests import READING_SETTINGS
-from sluice.plan.settings.temporary_topic_overrides import OF_UNKNOWN_HOLD, Override
+from sluice.plan.settings.temporary_topic_overrides import OF_PRIMARY_HOLD, OF_UNKNOWN_HOLD, Override
+from sluice.plan.standby.started import get_standby_status
 from sluice.plan.topic.adoption import explain_protected_topic, former_size
 from sluice.plan.topic.changes import (
     ObservedTopic,
@@ -118,9 +120,19 @@ async def _find_overrides(
     overrides = {name: known.of(cluster, name, topic.id, configs.get(name, {})) for name, topic in topics.items()}
     emptied = [name for name, config in configs.items() if has_empty_policy(config)]
     if unexplained := {name for name in emptied if known.holds.find(cluster, name, topics[name].id) is None}:
-        for name in unexplained & await read_held_topics(admin):
+        held = await read_held_topics(admin)
+        if unexplained - held and _was_external_standby(context, cluster):  # its promotion has created no hold's ACLs
+            audited = set[str]().union(*(await read_holds_in_force(context, admin)).values())
+            for name in (unexplained - held) & audited:
+                overrides[name].insert(0, OF_PRIMARY_HOLD)
+        for name in unexplained & held:
             overrides[name].insert(0, OF_UNKNOWN_HOLD)
     return overrides
+
+
+def _was_external_standby(context: Context, key: Key) -> bool:
+    cluster = context.index.resource(key)
+    return cluster is not None and cluster.spec.external is not None and get_standby_status(cluster) is not None
 
 
 async def add_defaults(

@@ -128,7 +128,7 @@ class AccessRemoval:
         return gives_up_rights(user) and get_readable(self._context, user.key) is not None
 
     async def _take_in_kafka(self, cluster: Cluster, tenancy: Tenancy, users: Sequence[User]) -> None:
-        _, admin = await self._context.clusters.connect_for_cleanup(cluster.key)
+        _, admin = await self._context.clusters.connect_for_cleanup(cluster.key, allow_standby=True)
         cluster_id, observed = await kafka_id(cluster, admin), await observe_users(admin, users, cluster)
 
         async def take_from(user: User) -> None:
@@ -217,7 +217,7 @@ async def withdraw_access(context: Context, refused: Sequence[User]) -> dict[Key
         return answers
     try:
         await confirm_refusal(context, key, {user.namespace for user in having})
-        cluster, admin = await context.clusters.connect_for_cleanup(key)
+        cluster, admin = await context.clusters.connect_for_cleanup(key, allow_standby=True)
         observed = await observe_users(admin, having, cluster)
     except (KafkaError, WaitingError) as error:
         return answers | {user.key: _describe_failed_withdrawal(key, user, error) for user in having}

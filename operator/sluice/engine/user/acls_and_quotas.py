@@ -19,6 +19,7 @@ from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.kafka.feature_support import require_support
 from sluice.plan.backpressure.user_quota import PRODUCER_RATE, quota_principals
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy, narrow_acls
 from sluice.plan.user import acl_and_quota_changes, external_rotation
 from sluice.plan.user.acl_and_quota_changes import AclChanges, ObservedUser, acl_changes, principal, user_name
@@ -271,7 +272,12 @@ async def remove_access(admin: KafkaAdmin, name: str, observed: ObservedUser) ->
 
 
 def allowed_acls(cluster: Cluster, user: User) -> set[AclBinding]:
-    """The ACLs of the User's spec, narrowed to the names that ``spec.tenants`` gives its namespace."""
+    """The ACLs of the User's spec, narrowed to the names that ``spec.tenants`` gives its namespace.
+
+    On a standby there are none, so that no client writes records or commits offsets before the promotion.
+    """
+    if is_standby(cluster):
+        return set()
     return narrow_acls(
         acl_and_quota_changes.desired_acls(user.spec, user_name(user)), Tenancy(cluster).of(user.namespace)
     )
@@ -280,7 +286,7 @@ def allowed_acls(cluster: Cluster, user: User) -> set[AclBinding]:
 def wanted_acls(cluster: Cluster, user: User, observed: ObservedUser) -> set[AclBinding]:
     """The User's `allowed_acls`. Raises a `KafkaRefusedError` if it has some, but the cluster has no authorizer."""
     acls = allowed_acls(cluster, user)
-    if observed.acls is None and acls:
+    if observed.acls is None and (acls or (is_standby(cluster) and user.spec.acls)):
         raise KafkaRefusedError(
             Reason.KAFKA_REFUSED,
             "the cluster has no authorizer, so it doesn't support ACLs: remove spec.acls, or configure an authorizer",

@@ -149,7 +149,7 @@ class UserThrottle:
             if (obstacle := find_quota_obstacle(self._context, key)) is not None:
                 await self._report_kept_limit(user, obstacle[0], describe_leftover_quota(user, slowed, obstacle[1]))
                 return False
-            cluster, admin = await self._context.clusters.connect_for_cleanup(key)
+            cluster, admin = await self._context.clusters.connect_for_cleanup(key, allow_standby=True)
             needed = any(demand.rate <= slowed.bytes_per_second for demand in self._list_demands(user, cluster))
             if needed and not user.paused and not cluster.deleting:
                 return False
@@ -198,7 +198,7 @@ async def end_last_backpressure(context: Context, user: User) -> None:
     else:
         try:
             async with asyncio.timeout(LAST_TRY_SECONDS):
-                await restore_quota(*await context.clusters.connect_for_cleanup(key), user)
+                await restore_quota(*await context.clusters.connect_for_cleanup(key, allow_standby=True), user)
                 return
         except (KafkaError, WaitingError, TimeoutError):
             why = f"{key} was deleted, and Sluice's last attempt to remove the limit failed"

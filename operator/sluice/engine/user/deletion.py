@@ -63,7 +63,7 @@ async def finalize_users(context: Context, users: Sequence[User]) -> Errors:
 
 async def _undo_users(context: Context, key: Key, users: Sequence[User]) -> Errors:
     try:
-        cluster, admin = await context.clusters.connect_for_cleanup(key)
+        cluster, admin = await context.clusters.connect_for_cleanup(key, allow_standby=True)
     except WaitingError as error:
         return {user.key: error for user in users}
     observed = await observe_users(admin, users, cluster)

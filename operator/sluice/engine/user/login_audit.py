@@ -15,6 +15,8 @@ from sluice.engine.user.secret import UserSecret
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
+from sluice.plan.standby.revocations import ON_STANDBY
+from sluice.plan.standby.started import is_standby
 from sluice.plan.times import format_time
 from sluice.plan.user.acl_and_quota_changes import principal, user_name
 from sluice.plan.user.old_login_removal import LoginVerdict
@@ -71,6 +73,8 @@ async def _write(
     records: Sequence[AuditEntry],
     urgent: Sequence[bool],
 ) -> str | None:
+    if is_standby(cluster):  # so that the standby doesn't take its own revocations for the primary's
+        records = [replace(r, detail={**r.detail, ON_STANDBY: cluster.status.cluster_id}) for r in records]
     try:
         async with asyncio.timeout(_SECONDS):
             await context.audit.write(user, cluster, admin, records)

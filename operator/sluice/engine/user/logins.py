@@ -107,13 +107,20 @@ class RotatingCredentials(CredentialsStrategy):
         if secret.own_password is None:
             return found, replacement
         rotates = replacement and not replacement.ends_others
-        if rotates and user_provided_password.has_login_ended(found) and not secret.is_outdated:
+        may_be_revoked = user_provided_password.has_login_ended(found)
+        if found.issued and (successor := self._find_followed_successor(found)):
+            # The password may already be the new one. Only the primary's fingerprints can show that.
+            may_be_revoked = successor not in secret.own_password.revocations
+        if rotates and may_be_revoked and not secret.is_outdated:
             raise UserError(Reason.PASSWORD_REVOKED, user_provided_password.describe_revoked(user), REREAD_SECONDS)
         passwords = {name: state.scram for name, state in observed.principals.items()}
         passwords |= {**observed.logins, user_name(user): observed.scram}
         return user_provided_password.keep_login(
             user, found, replacement, [name for name in passwords if passwords[name]], self._now
         )
+
+    def _find_followed_successor(self, found: FoundCredentials) -> str | None:
+        return user_provided_password.find_followed_successor(self.user, self.cluster, found, self.observed)
 
     async def _name_login(self, found: FoundCredentials, replacement: LoginReplacement) -> str:
         """The name of the next login.
@@ -127,6 +134,8 @@ class RotatingCredentials(CredentialsStrategy):
         )
         if own is None:
             return login
+        if replacement.cause is not Cause.REVOCATION and self.cluster.spec.external is None:
+            login = self._find_followed_successor(found) or login  # the name that clients use on the primary
         if replacement.cause is Cause.FIRST:
             is_free = user_provided_password.may_have_own_name(
                 user, found, self.observed, was_revoked=bool(own.revocations)

@@ -11,7 +11,7 @@ from sluice.api.objects import Cluster, Key, User
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
 from sluice.engine.runtime.first_steps import (
     DueObjects,
     NameClaims,
@@ -47,8 +47,10 @@ from sluice.engine.user.secret import (
 from sluice.engine.user.step_values import UserScan, UserWork
 from sluice.engine.user.tokens import end_former_tokens, give_token_subject
 from sluice.engine.user.user_provided_password import REREAD_SECONDS, read_own_password
+from sluice.journal.restore_record import RestoreRecords, RestoreStage
 from sluice.kafka.principal_names import own_names
 from sluice.plan.cluster.listeners import listener_problem
+from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy, explain_refused_external
 from sluice.plan.tenant.used_names import NameKind
 from sluice.plan.user.acl_and_quota_changes import desired_acls, has_external_credentials, principal, user_name
@@ -86,9 +88,10 @@ class UserReconciler:
             for_each(_check_spec),  # the checks that need no Kafka come first, so that an outage hides no mistake
             _check_owners,
             for_each(_check_listener),
-            connect_to_cluster,
+            lambda scan: connect_to_cluster(scan, allow_standby=True),
             for_each(_check_not_own),  # the connection shows whom Sluice logs in as
             _observe_kafka,
+            _confirm_standby,
             for_each(self._apply_spec),
         ]
 
@@ -188,6 +191,18 @@ async def _observe_kafka(scan: UserScan) -> None:
     scan.propagation, scan.brokers = AclPropagation(admin), LoginBrokers(admin)
 
 
+async def _confirm_standby(scan: UserScan) -> Results:
+    """Before Users lose ACLs, check that the cluster's status isn't from a backup that is older than the promotion."""
+    states = (state for observed in scan.observed.values() for state in (observed, *observed.principals.values()))
+    if not is_standby(scan.cluster) or not any(state.acls for state in states):
+        return {}
+    record = await RestoreRecords(scan.admin, scan.context.fence).read()
+    if record is None or record.stage is not RestoreStage.ENDED:
+        return {}
+    error = ClusterNotReadyError(scan.cluster.namespace, scan.cluster.name, "its status.restore is outdated")
+    return {user.key: error for user in scan.resources}
+
+
 async def _check_support(work: UserWork) -> None:
     await require_for_spec(work.scan.admin, work.user, work.observed)
 
@@ -206,17 +221,21 @@ async def _choose_credentials(work: UserWork) -> None:
 def _applied_conditions(context: Context, user: User, message: str) -> list[Condition]:
     """Conditions of an applied User. It isn't ready if ``spec.tenants`` denies it some ACLs of its spec."""
     cluster, now = context.clusters.resolve(user.spec.cluster_ref, user.namespace), context.clock()
+    reason = Reason.READY
+    if is_standby(cluster):
+        waits = f"{cluster.key} is a standby, so this User gets its ACLs when that cluster is promoted"
+        reason, message = Reason.STANDBY, ". ".join(filter(None, [waits, message]))
     limits = Tenancy(cluster).of(user.namespace)
     outside = limits.outside(body_of(user)) if limits else []
     if limits is None or not outside:
-        return conditions.ready_conditions(user, now, message)
+        return conditions.ready_conditions(user, now, message, reason=reason)
     rights = [name for name in outside if name.noun is not NameKind.PRINCIPAL]
     if not rights:
         note = (
             f"{principal(user_name(user))} keeps working, but a new User couldn't use this name: "
             f"{limits.refusal(outside)}"
         )
-        return conditions.ready_conditions(user, now, ". ".join(filter(None, [message, note])))
+        return conditions.ready_conditions(user, now, ". ".join(filter(None, [message, note])), reason=reason)
     why = f"{limits.refusal(rights)}. Until then this User's ACLs apply only to names that its namespace may use"
     if all(condition.reason != Reason.OUTSIDE_TENANT.value for condition in user.status.conditions):
         context.events.publish(user, "Warning", Reason.OUTSIDE_TENANT, why)

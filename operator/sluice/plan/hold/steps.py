@@ -53,6 +53,7 @@ class HoldFacts:
         known: Deny ACLs for ``User:*`` that any broker knows.
         rules_allowed: whether such ACLs can be created, and be removed again.
         unruled: topics without any ACL, where a first ACL could lock out all clients.
+        inherited: on a promoted standby, the ``cleanup.policy`` that topics had before the previous primary held them.
     """
 
     topics: Mapping[str, TopicDescription]
@@ -61,6 +62,7 @@ class HoldFacts:
     known: frozenset[AclBinding] = frozenset()
     rules_allowed: bool = True
     unruled: frozenset[str] = frozenset()
+    inherited: Mapping[str, str] = field(default_factory=dict)
 
     def enforces(self, name: str) -> bool:
         """Whether ACLs can make Kafka itself enforce a hold on this topic."""
@@ -145,6 +147,9 @@ def _memory_to_hold(hold: HoldState, holds: Iterable[HoldState], facts: HoldFact
     topics = dict(hold.memory.topics)
     for name in sorted(hold.topics):
         known = next((memory.topics[name] for memory in memories if name in memory.topics), None)
+        if known is None and name in facts.inherited:
+            # It is set on the topic itself, because these brokers may have another default.
+            known = HeldTopic(name=name, cleanup_policy=facts.inherited[name], overridden=True)
         if name in facts.topics:
             is_lifted = known is not None and bool(known.denied) and topic_deny_acls(name).isdisjoint(facts.known)
             own = name in hold.memory.topics

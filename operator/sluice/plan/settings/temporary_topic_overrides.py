@@ -47,6 +47,13 @@ class Override:
 
 
 OF_UNKNOWN_HOLD: Final = Override(None, locked=LOCKED, reason=Reason.HELD, why=f"{UNKNOWN_HOLD}. {FIND_HOLD}")
+OF_PRIMARY_HOLD: Final = Override(
+    None,
+    locked=LOCKED,
+    reason=Reason.HELD,
+    why="the audit log records a hold on the topic, although no RetentionHold of this cluster lists the topic. Apply"
+    " the previous primary's RetentionHold here with the same name, and release it when it is no longer needed",
+)
 
 
 class Overrides:

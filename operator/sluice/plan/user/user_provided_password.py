@@ -14,11 +14,12 @@ from typing import Final, NamedTuple
 from urllib.parse import quote, unquote
 
 from sluice.api.keys import Cause
-from sluice.api.objects import User
+from sluice.api.objects import Cluster, User
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.standby.started import get_standby_status
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, user_name
 from sluice.plan.user.rotation import FoundCredentials, IssuedLogin, LoginReplacement
-from sluice.plan.user.scram import SCRAM, is_set_by_sluice
+from sluice.plan.user.scram import SCRAM, has_placeholder, is_set_by_sluice
 
 LONGEST_PASSWORD: Final = 1024
 MOST_EARLIER: Final = 10
@@ -116,6 +117,21 @@ def explain_other_mechanism(user: User, observed: ObservedUser) -> str | None:
 def has_login_ended(found: FoundCredentials) -> bool:
     """Whether Kafka no longer accepts the login in the User's Secret, as when the Secret is from a backup."""
     return found.issued is not None and bool(found.listed or found.all_ended) and found.issued.login not in found.listed
+
+
+def find_followed_successor(
+    user: User, cluster: Cluster, found: FoundCredentials, observed: ObservedUser
+) -> str | None:
+    """The successor of the revocation that has left a standby's User without a login; None for other Users.
+
+    A standby follows the last revocations during its promotion, so this applies afterwards too.
+    """
+    unfinished = {user.status.next_login.name} if user.status.next_login else set()
+    if get_standby_status(cluster) is None or set(found.listed) - unfinished:
+        return None
+    if found.last_revocation is not None:
+        return found.last_revocation.successor
+    return next((login for login, state in observed.principals.items() if has_placeholder(state.scram)), None)
 
 
 def keep_login(

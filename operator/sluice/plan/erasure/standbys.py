@@ -1,0 +1,48 @@
+"""The copies of an erased key in the other clusters that share an archive: standbys, and new or previous primaries."""
+
+from __future__ import annotations
+
+from sluice.api.erasure import Copy
+from sluice.plan.standby.handover import Handover, HandoverStage
+
+
+def name_new_primary(handover: Handover) -> str | None:
+    """The standby that has replaced the primary of this agreement, in words; None if none has."""
+    if handover.stage is not HandoverStage.PROMOTED or handover.request is None:
+        return None
+    return _name_cluster(handover.request.cluster, handover.request.kafka_id)
+
+
+def describe_replacement(new_primary: str) -> str:
+    """The reason why an erasure in a replaced primary isn't enough."""
+    return (
+        f"{new_primary} has replaced this cluster as the primary, and this erasure doesn't reach that cluster or its"
+        " archived records. Erase the key in that cluster too"
+    )
+
+
+def list_standby_copies(handover: Handover) -> list[Copy]:
+    """The standbys of an archive generation, except one that was promoted."""
+    why = (
+        "it removes the key automatically, by deleting the topic and copying it again from the archive. Sluice doesn't"
+        " verify that here, so check the standby with kubectl sluice standby show"
+    )
+    promoted = handover.request.kafka_id if handover.request and name_new_primary(handover) else None
+    if promoted is not None:
+        why = "it followed the previous primary, so it may keep the key. Delete that cluster, if it still exists"
+    return [
+        Copy(where=f"standby {_name_cluster(name, kafka_id)}", why=why)
+        for kafka_id, name in sorted(handover.standbys.items())
+        if kafka_id != promoted
+    ]
+
+
+def make_previous_primary_copy(topic: str, kafka_id: str) -> Copy:
+    """The topic in the cluster that the Erasure's cluster has replaced."""
+    why = "that cluster was the primary before this one. If it still exists, erase the key there too, or delete it"
+    return Copy(where=f"topic {topic} of Kafka cluster {kafka_id}", why=why)
+
+
+def _name_cluster(name: str, kafka_id: str) -> str:
+    """The MessagingClusters of two regions often have the same name."""
+    return f"MessagingCluster {name} (Kafka cluster {kafka_id})"

@@ -1,0 +1,50 @@
+"""A hold that lasts through a promotion."""
+
+from dataclasses import replace
+
+import pytest
+
+from sluice.engine.hold import reconciler
+from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.plan.restore.frozen_plan import RestoredTopic
+from tests.unit.engine.hold.test_reconciler import OWN, RULES, held, made, policy, release
+from tests.unit.engine.standby.standby_status import show_standby
+from tests.unit.engine.standby.test_revocations import copy_point, promote
+from tests.unit.engine.world import CLUSTER, World
+
+pytestmark = pytest.mark.parametrize("is_external", [False, True])
+
+
+@pytest.fixture
+async def promoted(is_external, monkeypatch):
+    monkeypatch.setattr(reconciler, "_PAUSE", 0.0)
+    primary = made()
+    await primary.settle(held(primary))
+    world = World(reconciler.RetentionHoldReconciler, TopicReconciler, allowed=["ns", "legal"])
+    if not is_external:
+        world.put("MessagingCluster", CLUSTER.name, {**OWN, "allowedNamespaces": ["ns", "legal"]}, namespace="kafka")
+        world.start_nodes()
+    show_standby(world)
+    world.kafka.create_topic("orders", 1, config := dict(primary.kafka.topics["orders"].config))
+    plan = replace(copy_point(primary, world), topics=[RestoredTopic("orders", "id", 1, config, [0], [0])])
+    assert "topic orders is under a retention hold" in "".join(await promote(world, plan))
+    assert world.acls == (set() if is_external else RULES)
+    return world
+
+
+async def test_the_release_restores_the_policy_from_before_the_primarys_hold(promoted):
+    await promoted.settle(key := held(promoted))
+    assert (promoted.condition(key)[0], policy(promoted)) == ("True", "")
+    release(promoted, key)
+    await promoted.settle(key)
+    assert (policy(promoted), promoted.acls) == ("compact,delete", set())
+
+
+@pytest.mark.parametrize("has_object", [False, True])
+async def test_a_topic_object_that_is_applied_before_the_hold_doesnt_end_it(promoted, has_object):
+    if has_object:
+        held(promoted)
+    config = {"cleanup.policy": "compact,delete", "retention.ms": "604800000"}
+    await promoted.try_reconcile(key := promoted.put("Topic", "orders", {"partitions": 1, "config": config}))
+    assert policy(promoted) == ""
+    assert "RetentionHold" in promoted.message(key)
