@@ -28,6 +28,7 @@ from sluice.api.kind import CLUSTER_COLUMN, Kind, keep_cluster_rule, printer_col
 from sluice.api.kubernetes import LabelSelector
 from sluice.api.maintenance import Schedule
 from sluice.api.pods import WorkerPodTemplate
+from sluice.api.standby import CANCEL_SWITCHOVER, PromotionMode, StrandedRange
 from sluice.api.topic import TopicName
 
 VERIFY_ANNOTATION: Final = f"{GROUP}/verify"
@@ -342,6 +343,40 @@ class TransitKeyVersion(Model):
     )
 
 
+class HandoverStatus(Model):
+    """The standbys that follow this cluster, and this cluster's part in a promotion."""
+
+    stage: str = Field(
+        description="`Open`: no promotion is in progress. `Requested`: a switchover is waiting to start. `Closing`: the cluster rejects writes, and its last records are being archived. `Closed`: the standby is copying these records. `Promoted`: a standby has replaced this cluster."
+    )
+    message: str = Field(description="What is happening, and what you have to do.")
+    standbys: list[str] = Field(
+        default_factory=list, description="The MessagingClusters that follow the archive, as `namespace/name`."
+    )
+    id: str | None = Field(
+        default=None,
+        description=f"Id of the promotion. To cancel a switchover from this side, set the `{CANCEL_SWITCHOVER}` annotation to this value.",
+    )
+    mode: PromotionMode | None = Field(default=None, description="The kind of promotion.")
+    new_primary: str | None = Field(
+        default=None,
+        description="The standby that is promoted, as `namespace/name` of the MessagingCluster in its own Kubernetes cluster.",
+    )
+    new_primary_kafka_id: str | None = Field(default=None, description="Id of that standby's Kafka cluster.")
+    stranded_offsets: int | None = Field(
+        default=None,
+        description="After the promotion, the number of offsets that the new primary doesn't have, including transaction markers and aborted records. Not set until Sluice has counted them.",
+    )
+    stranded_partitions: int | None = Field(default=None, description="Number of partitions with such offsets.")
+    stranded: list[StrandedRange] | None = Field(
+        default=None, description="These offsets, with one range for each partition. The list is truncated at 500 kB."
+    )
+    compacted: list[str] | None = Field(
+        default=None,
+        description="The compacted topics in `stranded`. Their replay has to skip keys that the new primary has newer values for.",
+    )
+
+
 class ArchiveStatus(Status):
     """The state of the archive in the bucket."""
 
@@ -420,6 +455,9 @@ class ArchiveStatus(Status):
     rewriting: str | None = Field(
         default=None,
         description="Set to `erase` or `rekey` while a Job is rewriting records. No record data is deleted during that time.",
+    )
+    handover: HandoverStatus | None = Field(
+        default=None, description="The state of this cluster as a primary. Only set if a standby follows the archive."
     )
 
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
-from typing import Final
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
 
 from sluice.archive.catalog import Catalog, OffsetRanges
 from sluice.archive.chain import commit_name, parse_commit_name
@@ -22,6 +23,9 @@ from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.records import Record, each_record
 from sluice.plan.archive.commits import Chunk, PartitionId
 
+if TYPE_CHECKING:
+    from sluice.archive.handovers import HandoverChains
+
 _READS_AT_ONCE: Final = 8
 
 
@@ -34,7 +38,15 @@ class ArchiveRepository:
         self.identity, self.store, self.keyrings = identity, store, keyrings
         self.left_out = left_out
         """The damaged objects without which it was opened."""
+        self._whole_store = store
         self.catalog = Catalog(store, identity.archive_id, keyrings.index_keys)
+
+    @cached_property
+    def handovers(self) -> HandoverChains:
+        """The agreements between the operators of a primary and of its standby. They are always writable."""
+        from sluice.archive.handovers import HandoverChains  # late: it loads pydantic, which workers do without
+
+        return HandoverChains(self._whole_store, self.identity.archive_id, self.keyrings.index_keys)
 
     @classmethod
     async def open(
@@ -87,7 +99,9 @@ class ArchiveRepository:
         """The archive as if it lacked these objects, for reading only. Its catalog isn't read yet."""
         store = leave_out(self.store, names) if names else self.store
         left_out = tuple(sorted((*self.left_out, *names)))
-        return ArchiveRepository(self.identity, store, self.keyrings.with_store(store), left_out)
+        narrowed = ArchiveRepository(self.identity, store, self.keyrings.with_store(store), left_out)
+        narrowed._whole_store = self._whole_store
+        return narrowed
 
     async def _leave_out_damaged(self, named: Collection[str]) -> ArchiveRepository:
         """A consent may outlive the damage, and must not make an intact amendment's erased keys come back."""

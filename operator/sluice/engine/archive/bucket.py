@@ -25,9 +25,10 @@ from sluice.plan.archive.generations import TimelineRefusal, choose_timeline, ch
 from sluice.plan.archive.health import read_time
 from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.read_only import is_read_only
+from sluice.plan.standby.started import is_standby
 
 AGAIN_SECONDS: Final = 10.0
-_NO_TOPICS: Final = dict.fromkeys(("topics", "topicNames", "ownTopics", "internalTopics"))
+NO_TOPICS: Final = dict.fromkeys(("topics", "topicNames", "ownTopics", "internalTopics"))
 
 
 async def check_spec(scan: ArchiveScan) -> None:
@@ -57,6 +58,9 @@ async def connect_archived_cluster(scan: ArchiveScan) -> None:
         raise WaitingError(error.reason, error.message + readable, AGAIN_SECONDS) from error
     if is_restore_pending(context.index.get(scan.cluster.key) or {}):
         await stop_writer(scan)
+        if is_standby(scan.cluster):
+            message = f"{scan.cluster.key} is a standby, so Sluice only reads the archive until it is promoted"
+            raise WaitingError(Reason.STANDBY, message, AGAIN_SECONDS)
         message = f"Sluice doesn't write to the archive until {scan.cluster.key} has been restored{empty}"
         raise WaitingError(Reason.CLUSTER_NOT_READY, message, AGAIN_SECONDS)
     if is_read_only(scan.cluster):
@@ -133,19 +137,23 @@ async def refuse_second_archive(scan: ArchiveScan) -> None:
         raise UserError(Reason.CONFLICT, message, 60.0)
 
 
-async def follow_timeline(scan: ArchiveScan) -> None:
-    """Step: go on only if the newest timeline is this Kafka's, or may become so."""
-    catalog, archive = scan.repository.catalog, scan.archive
-    timelines = catalog.amendments.timelines
-    chosen = choose_timeline(
-        archive,
-        timelines,
+def choose_scan_timeline(scan: ArchiveScan) -> NewTimeline | TimelineRefusal:
+    """The archive generation in which this Kafka cluster may be archived."""
+    catalog = scan.repository.catalog
+    return choose_timeline(
+        scan.archive,
+        catalog.amendments.timelines,
         scan.kafka_id,
         scan.cluster.status.restore,
         last_commit=read_time(catalog.head.time_ms) if catalog.head else None,
         last_point=scan.point,
         now=scan.context.clock(),
     )
+
+
+async def follow_timeline(scan: ArchiveScan) -> None:
+    """Step: go on only if the newest timeline is this Kafka's, or may become so."""
+    timelines, chosen = scan.repository.catalog.amendments.timelines, choose_scan_timeline(scan)
     takes_over = isinstance(chosen, NewTimeline) and timelines and chosen != timelines[-1]
     if takes_over and scan.cluster.status.cluster_id != scan.kafka_id:
         chosen = TimelineRefusal(
@@ -153,7 +161,7 @@ async def follow_timeline(scan: ArchiveScan) -> None:
         )
     if isinstance(chosen, TimelineRefusal):
         await stop_writer(scan)
-        await scan.store({"timeline": timelines[-1].number, "kafkaId": timelines[-1].kafka_id, **_NO_TOPICS})
+        await scan.store({"timeline": timelines[-1].number, "kafkaId": timelines[-1].kafka_id, **NO_TOPICS})
         if chosen.passes:
             raise WaitingError(Reason.PROGRESSING, chosen.message, AGAIN_SECONDS)
         raise UserError(Reason.OTHER_TIMELINE, chosen.message, AGAIN_SECONDS)

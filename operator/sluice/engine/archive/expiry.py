@@ -118,6 +118,8 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     held = await find_held_topics(scan)  # last, so that no new hold, restore or replay is missed
     for body in context.index.list("MessagingCluster"):
         restore = (body.get("status") or {}).get("restore") or {}
+        if restore.get("standby"):  # it never finishes, and fills a topic again if it falls behind
+            continue
         if (restore.get("archiveId"), restore.get("phase")) == (archive_id, RestorePhase.RUNNING):
             return f"no records expire while {key_of(body)} is being restored from the archive"
     replayed = find_replayed_topics(context.index.list("ReplayJob"), archive_id)

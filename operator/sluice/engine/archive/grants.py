@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.objects import Key
 from sluice.archive.replay_read_grants import URL_SECONDS, ArchiveGrant, WantedRanges, build_grant, find_archived_ends
+from sluice.engine.runtime.bulk import get_readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import explain_refusals
 from sluice.engine.workers.pods import list_worker_pods
@@ -27,6 +28,7 @@ from sluice.manifests.archive_reader_secrets import (
 )
 from sluice.manifests.workers import is_controlled_by
 from sluice.plan.pod_start_problems import has_ended
+from sluice.plan.standby.started import is_standby
 from sluice.plan.workers.pods import is_lost
 
 if TYPE_CHECKING:
@@ -147,6 +149,11 @@ async def _withdraw(context: Context, meta: Mapping[str, Any], amendments: int) 
     kube, namespace, notes = context.kube, meta["namespace"], meta.get("annotations") or {}
     if (job_name := notes.get(WORKER_JOB)) is None:
         return []
+    for owner in meta.get("ownerReferences") or ():
+        if owner["kind"] == "MessagingCluster":
+            cluster = get_readable(context, Key(owner["kind"], namespace, owner["name"]))
+            if cluster is not None and is_standby(cluster):  # it fills the topic again, and must not delay the Erasure
+                return []
 
     def is_older(annotation: str) -> bool:
         count: str = notes.get(annotation, "")

@@ -30,6 +30,7 @@ from sluice.engine.archive.writer import (
     select_archived_topics,
     stop_writer,
 )
+from sluice.engine.handover.steps import HandoverSteps, abandon_switchover
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.bulk import collect_errors
 from sluice.engine.runtime.conditions import write_paused
@@ -57,6 +58,7 @@ class ArchiveReconciler:
         self._writers = ArchiveWriters(context)
         self._status = ArchiveStatusWriter(context)
         self._older_points = OlderPointsStep()
+        self._handover = HandoverSteps()
         self._steps: Sequence[AnyStep[ArchiveScan]] = (
             vault_root_key.measure_rotation,
             bucket.check_spec,
@@ -69,6 +71,7 @@ class ArchiveReconciler:
             bucket.connect_archived_cluster,
             bucket.create_archive,
             bucket.refuse_second_archive,
+            self._handover.follow_outcome,
             bucket.follow_timeline,
             # From here on, this Archive is the one that writes.
             bucket.check_before_writing,
@@ -78,6 +81,7 @@ class ArchiveReconciler:
             keep_ceilings,
             limit_archived_topics,
             self._writers,
+            self._handover.advance_switchover,
             root_rotation_summaries_audit.write_summaries,
             root_rotation_summaries_audit.audit_last_commit,
             ReadCheckStep(),
@@ -107,7 +111,7 @@ class ArchiveReconciler:
         results: Results = {**dict.fromkeys(keys, Outcome()), **due.unreadable}
         for key in due.gone:
             await notify_leaving(self._steps, key, None, DepartureReason.GONE)
-            for part in (self._writers, self._status, self._older_points, self._context.archives):
+            for part in (self._writers, self._status, self._older_points, self._handover, self._context.archives):
                 part.forget(key)
         for archive in due.finalizing:
             await notify_leaving(self._steps, archive.key, archive, DepartureReason.DELETING)
@@ -121,7 +125,11 @@ class ArchiveReconciler:
         return results
 
     async def _revoke(self, archives: list[Archive]) -> dict[Key, Exception]:
-        return await collect_errors(archives, lambda archive: revoke_writer(self._context, archive))
+        async def undo(archive: Archive) -> None:
+            await abandon_switchover(self._context, archive)
+            await revoke_writer(self._context, archive)
+
+        return await collect_errors(archives, undo)
 
     async def _run_steps(self, scan: ArchiveScan) -> Outcome | Exception:
         key = scan.archive.key

@@ -49,6 +49,20 @@ def _read_late_after(archive: Archive) -> timedelta:
     return timedelta(milliseconds=min(milliseconds(archive.spec.late_after), _LONGEST_LATE_AFTER_MS))
 
 
+def _observe_writer(scan: ArchiveScan) -> ObservedWriter:
+    head, last = (
+        commit if commit is not None and commit.timeline == scan.timeline.number else None
+        for commit in (scan.repository.catalog.head, scan.point)
+    )
+    since = scan.archive.status.writer_since or scan.context.clock()
+    return ObservedWriter(head, last.point if last else None, since, scan.trouble, scan.is_writer_behind)
+
+
+def assess_archive_writer(scan: ArchiveScan) -> tuple[Reason, str]:
+    """The reason and message of the `Ready` condition, after the writer's step."""
+    return assess_writer(_observe_writer(scan), _read_late_after(scan.archive), scan.context.clock())
+
+
 class ArchiveStatusWriter:
     """Writes the newest commit about once a minute, and everything else when it changes."""
 
@@ -88,14 +102,9 @@ class ArchiveStatusWriter:
     async def write(self, scan: ArchiveScan, steps: Sequence[AnyStep[ArchiveScan]]) -> None:
         """Write the conditions of an Archive that has passed all steps, with the steps' reports."""
         archive, now, selection = scan.archive, self._context.clock(), scan.selection
-        head, last = (
-            commit if commit is not None and commit.timeline == scan.timeline.number else None
-            for commit in (scan.repository.catalog.head, scan.point)
-        )
-        since, late_after = archive.status.writer_since or now, _read_late_after(archive)
-        writer = ObservedWriter(head, last.point if last else None, since, scan.trouble, scan.is_writer_behind)
+        writer, late_after = _observe_writer(scan), _read_late_after(archive)
         reason, message = assess_writer(writer, late_after, now)
-        why, lacks = assess_selection(selection, last)
+        why, lacks = assess_selection(selection, scan.point if writer.point else None)
         own = [
             make_condition(ConditionType.STUCK, True, Reason.PARTITIONS_STUCK, describe_stuck(stuck))
             if (stuck := find_stuck(writer, late_after, now))

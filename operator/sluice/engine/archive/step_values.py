@@ -16,6 +16,7 @@ from sluice.plan.archive.commits import ArchiveCommit, PartitionId
 from sluice.plan.archive.health import WriterTrouble
 from sluice.plan.archive.repairs import PartitionDamage
 from sluice.plan.archive.topic_selection import ArchiveSelection
+from sluice.plan.standby.handover import Handover
 
 
 @dataclass
@@ -31,6 +32,7 @@ class ArchiveScan(ClusterScan[Archive]):
         timeline: set by `follow_timeline`. Steps after it run only while this Archive may write.
         selection: set by `select_archived_topics`.
         trouble: set by the writer's step.
+        handover: set by `HandoverSteps.follow_outcome`, if a standby follows this cluster.
     """
 
     found: ArchiveRepository | None = None
@@ -41,6 +43,7 @@ class ArchiveScan(ClusterScan[Archive]):
     timeline: NewTimeline = field(init=False)
     selection: ArchiveSelection = field(init=False)
     trouble: WriterTrouble | None = None
+    handover: Handover | None = None
     _stored: list[Archive] = field(default_factory=list, init=False)
     """The object as last stored. A `ReportingStep` gets a copy of the scan, which shares this list."""
 

@@ -15,6 +15,7 @@ from sluice.api.external import ExternalAuthenticationType
 from sluice.api.objects import Cluster, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
+from sluice.engine.handover.closed_cluster import show_closure
 from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -116,7 +117,8 @@ async def report_external(
             join_sentences([describe_external_cluster(cluster, len(description.brokers)), *notes]),
         ),
     )
-    await conditions.write_status(context, cluster, await restores.add_restore(cluster, new))
+    new = await show_closure(context, cluster, await restores.add_restore(cluster, new))
+    await conditions.write_status(context, cluster, new)
     await context.audit.check(cluster, admin)
 
 

@@ -133,6 +133,7 @@ class WorkerCredentials:
                 refused = await self._open_access.find_lockouts(cluster.key, admin, login, wanted)
             if refused is not None:
                 notes.append(describe_open_kafka(workers.kind.noun))
+                wanted |= await _narrow_wildcards(admin, refused)
             more = await _set_acls(admin, credentials.user, wanted - (refused or set()))
             # On a Kafka that is open without ACLs, more are needed as others get some: that is no loss.
             lost += ["their ACLs"] if more and not credentials.fresh and refused is None else []
@@ -287,6 +288,20 @@ async def revoke_credentials(admin: KafkaAdmin, name: str, cluster: Cluster, sec
             raise
         return False  # without SCRAM, Sluice creates no passwords there
     return True
+
+
+async def _narrow_wildcards(admin: KafkaAdmin, refused: AbstractSet[AclBinding]) -> set[AclBinding]:
+    """Replace wildcards that would lock clients out with ACLs on the names that clients' ACLs have already closed."""
+    if not (wildcards := [acl for acl in refused if acl.name == "*"]):
+        return set()
+    # The ACLs of other workers don't count, because they would keep each other's ACLs alive.
+    of_clients = [acl for acl in await admin.describe_acls() if not acl.principal.startswith(principal("sluice-"))]
+    return {
+        wildcard._replace(name=acl.name, pattern=acl.pattern)
+        for wildcard in wildcards
+        for acl in of_clients
+        if acl.resource == wildcard.resource
+    }
 
 
 async def _set_acls(admin: KafkaAdmin, user: str, wanted: AbstractSet[AclBinding]) -> bool:

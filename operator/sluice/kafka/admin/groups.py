@@ -20,7 +20,8 @@ from sluice.kafka.admin.group_offsets import (
     offset_fetch_request,
     split_offsets,
 )
-from sluice.kafka.admin.requests import ATTEMPT_PAUSE_SECONDS, COORDINATOR_ATTEMPTS, MOVING, RequestChannel
+from sluice.kafka.admin.requests import ATTEMPT_PAUSE_SECONDS, COORDINATOR_ATTEMPTS, MOVING
+from sluice.kafka.admin.topics import TopicAdmin
 from sluice.kafka.errors import (
     KafkaError,
     KafkaRefusedError,
@@ -42,6 +43,7 @@ from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMembe
 if TYPE_CHECKING:
     from sluice.plan.group.share_groups import ShareOffset
 
+OFFSETS_TOPIC: Final = "__consumer_offsets"
 NO_OFFSET: Final = -1
 NEW_TYPES: Final = (CONSUMER, SHARE, STREAMS)
 """Types of groups that DescribeGroups doesn't know: KIP-848, KIP-932, KIP-1071."""
@@ -55,7 +57,7 @@ _FIRST_VERSION: Final = b"\0\0"
 ShareOffsets = dict[TopicPartition, "ShareOffset"]
 
 
-class GroupAdmin(RequestChannel):
+class GroupAdmin(TopicAdmin):
     """Describes groups, reads and sets their committed offsets, deletes them."""
 
     async def describe_groups(self, groups: Sequence[str]) -> dict[str, GroupDescription]:
@@ -107,6 +109,22 @@ class GroupAdmin(RequestChannel):
             if brokers == asked:
                 break
         return types
+
+    async def list_all_groups(self) -> dict[str, str]:
+        """Like `list_groups`, but fails if a group could be missing: a broker only lists those that it coordinates."""
+        before = await self._list_coordinators()
+        await self.refresh_brokers()
+        listed = await self.list_groups()
+        if any(leader is None for leader, _ in before) or before != await self._list_coordinators():
+            raise KafkaUnreachableError(
+                f"some consumer groups can't be listed, because a partition of {OFFSETS_TOPIC} has no leader or is"
+                " changing its leader. Check that all brokers are running"
+            )
+        return listed
+
+    async def _list_coordinators(self) -> list[tuple[int | None, int]]:
+        topic = (await self.describe_topics([OFFSETS_TOPIC])).get(OFFSETS_TOPIC)
+        return [(partition.leader, partition.leader_epoch) for partition in topic.partitions] if topic else []
 
     async def _newer_groups(self, coordinator: int) -> dict[str, GroupDescription]:
         """Groups at a coordinator that don't use the classic protocol; their ``protocol_type`` is the group's type."""

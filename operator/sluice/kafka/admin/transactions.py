@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from kafka.protocol.admin import DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest
+from kafka.protocol.producer import InitProducerIdRequest
 
 from sluice.kafka.admin.offsets import OffsetAdmin
 from sluice.kafka.errors import check_error_code
@@ -21,6 +22,9 @@ from sluice.plan.kafka_types import (
 
 _UNKNOWN_ID: Final = 105
 """A transactional id that its coordinator has forgotten meanwhile."""
+_STILL_ENDING: Final = 51
+"""``CONCURRENT_TRANSACTIONS``: the coordinator has started to abort the transaction."""
+_UNFINISHED: Final = ("Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence")
 
 
 class TransactionAdmin(OffsetAdmin):
@@ -80,6 +84,28 @@ class TransactionAdmin(OffsetAdmin):
             for broker, response in zip(brokers, responses, strict=True)
             for state in response.transaction_states
         ]
+
+    async def abort_open_transactions(self) -> bool:
+        """Abort all open transactions that we may see, which fences their producers. Needs Kafka 3.0.
+
+        Returns whether any transaction was unfinished. Its markers may not be written yet.
+        """
+        unfinished, codes = await self.list_transactions(_UNFINISHED), {}
+        for listed in unfinished:
+            if listed.state == "Ongoing":
+                what = f"aborting transaction {listed.transactional_id}"
+                request = InitProducerIdRequest(
+                    transactional_id=listed.transactional_id,
+                    transaction_timeout_ms=1000,
+                    producer_id=-1,
+                    producer_epoch=-1,
+                    max_version=4,
+                )
+                codes[what] = (await self.write(request, what, node=listed.coordinator)).error_code
+        for what, code in codes.items():
+            if code != _STILL_ENDING:
+                check_error_code(code, what)
+        return bool(unfinished)
 
     async def open_transactions(self, producers: Collection[int]) -> list[TransactionDescription]:
         """Open transactions of these producers that we may see, as their coordinators report them (KIP-664)."""

@@ -10,6 +10,7 @@ from typing import Final
 
 from sluice.api.objects import Archive, Body, Key
 from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.standby import StandbyState
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit
 from sluice.plan.restore.objects_waiting_for_restore import ENDED
@@ -33,6 +34,17 @@ def is_restore_pending(cluster: Body) -> bool:
     return "restoreFrom" in (cluster.get("spec") or {}) and restore.get("phase") not in ENDED
 
 
+def is_promoted_from(archive: Archive, timeline: NewTimeline, kafka_id: str, restore: RestoreStatus | None) -> bool:
+    """Whether a Kafka cluster was a standby of this archive generation, and its promotion has finished."""
+    return (
+        restore is not None
+        and restore.standby is not None
+        and (restore.phase, restore.kafka_id) == (RestorePhase.COMPLETED, kafka_id)
+        and restore.archive_id == archive.status.archive_id
+        and (restore.standby.state, restore.standby.timeline) == (StandbyState.PROMOTED, timeline.number)
+    )
+
+
 def choose_timeline(
     archive: Archive,
     timelines: Sequence[NewTimeline],
@@ -52,6 +64,8 @@ def choose_timeline(
     newest = timelines[-1]
     if newest.kafka_id == kafka_id:
         return newest
+    if restore is not None and is_promoted_from(archive, newest, kafka_id, restore):
+        return NewTimeline(newest.number + 1, kafka_id, restore.commit)
     foreign = f"the archive was written from Kafka cluster {newest.kafka_id}, but this is Kafka cluster {kafka_id}"
     if (newest.kafka_id, kafka_id) in pairwise(timeline.kafka_id for timeline in timelines):
         return TimelineRefusal(
@@ -60,6 +74,7 @@ def choose_timeline(
         )
     is_restored = (
         restore is not None
+        and restore.standby is None
         and (restore.phase, restore.kafka_id) == (RestorePhase.COMPLETED, kafka_id)
         and restore.archive_id == archive.status.archive_id
         and all(timeline.kafka_id != kafka_id for timeline in timelines)

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from sluice.api.archive import ArchiveSpec
 from sluice.api.kubernetes import LabelSelector
 from sluice.api.objects import Archive, Body, Cluster, key_of
-from sluice.manifests.names import RECORD_TOPIC
+from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace, find_owners, name_in_kafka
@@ -170,7 +170,7 @@ def select_topics(
 
 
 def _is_internal(topic: TopicDescription) -> bool:
-    return topic.internal or topic.name in INTERNAL_TOPICS
+    return topic.internal or topic.name in INTERNAL_TOPICS or topic.name == OFFSET_MAP_TOPIC
 
 
 def _describe_unmatched(spec: ArchiveSpec, in_kafka: Iterable[TopicDescription], *, has_labelled: bool) -> list[str]:

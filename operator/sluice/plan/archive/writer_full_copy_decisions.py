@@ -35,7 +35,7 @@ from collections.abc import Container, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from sluice.manifests.names import RECORD_TOPIC
+from sluice.manifests.names import OFFSET_MAP_TOPIC, RECORD_TOPIC
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId
 from sluice.plan.archive.internal_topics import INTERNAL_TOPICS
 from sluice.plan.kafka_types import AclBinding, TopicDescription
@@ -68,7 +68,7 @@ def _is_of_hold(acl: AclBinding) -> bool:
 
 def is_restorable(name: str) -> bool:
     """Whether a topic's records can belong in another Kafka."""
-    return name != RECORD_TOPIC and name not in INTERNAL_TOPICS
+    return name not in (RECORD_TOPIC, OFFSET_MAP_TOPIC) and name not in INTERNAL_TOPICS
 
 
 def list_other_topics(in_kafka: Iterable[TopicDescription], names: Container[str], known: Container[str]) -> list[str]:

@@ -32,7 +32,6 @@ from sluice.worker.errors import AlteredPlanError, BadPlanError
 from sluice.worker.kafka_access import KafkaAccess
 
 FORMAT: Final = 1
-OFFSETS_TOPIC: Final = "__consumer_offsets"
 _MALFORMED: Final = (ValueError, TypeError, KeyError, AttributeError, zlib.error)
 
 

@@ -13,12 +13,12 @@ from sluice.kafka.admin.configs import ConfigAdmin
 from sluice.kafka.admin.groups import GroupAdmin
 from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.admin.transactions import TransactionAdmin
-from sluice.kafka.errors import NO_ACLS, KafkaError, KafkaUnreachableError
+from sluice.kafka.errors import NO_ACLS, KafkaError
 from sluice.kafka.record_errors import RefusedError
 from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
 from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
-from sluice.worker.archiver.assignment import OFFSETS_TOPIC, WriterAssignment, WriterTopics
+from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from sluice.worker.archiver.partition_sizes import read_partition_sizes
 
 _COMPACTION: Final = ("cleanup.policy", "delete.retention.ms")
@@ -161,21 +161,10 @@ class WriterAdmin(TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin):
             return []
 
     async def _read_groups(self, own: str) -> dict[str, dict[TopicPartition, int]]:
-        """The offsets of all consumer groups. A broker lists only the groups that it coordinates at that moment."""
-        before = await self._list_coordinators()
-        await self.refresh_brokers()
-        listed = await self.list_groups()
-        if any(leader is None for leader, _ in before) or before != await self._list_coordinators():
-            raise KafkaUnreachableError(
-                f"some consumer groups can't be listed, because a partition of {OFFSETS_TOPIC} has no leader or is"
-                " changing its leader. Check that all brokers are running"
-            )
+        """The offsets of all consumer groups."""
+        listed = await self.list_all_groups()
         wanted = [group for group, kind in listed.items() if kind != SHARE and group != own]
         return await self.list_group_offsets(dict.fromkeys(wanted))
-
-    async def _list_coordinators(self) -> list[tuple[int | None, int]]:
-        topic = (await self.describe_topics([OFFSETS_TOPIC])).get(OFFSETS_TOPIC)
-        return [(partition.leader, partition.leader_epoch) for partition in topic.partitions] if topic else []
 
     async def explain_standstills(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, str]:
         """The reasons why nothing comes from these offsets on, although the partitions have more."""

@@ -1,0 +1,95 @@
+"""One reconciliation's view of the agreement in the bucket, and of the ACLs and the status that follow from it."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from collections.abc import Set as AbstractSet
+from dataclasses import dataclass, replace
+from typing import Final, Literal
+
+from sluice.concurrent_tasks import run_concurrently
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.handover.closed_cluster import list_closed_conditions
+from sluice.engine.runtime.conditions import merge_patch
+from sluice.journal.audit_entries import AuditEntry, AuditFact
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.handover.status_messages import build_handover_status
+from sluice.plan.hold.deny_acls import EVERYBODY
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.standby.handover import Handover
+
+logger = logging.getLogger(__name__)
+
+_BROKER_SECONDS: Final = 5.0
+_POLL_SECONDS: Final = 0.1
+
+
+@dataclass
+class PrimaryAgreement:
+    """The agreement of the archive generation ``timeline``. Methods raise `NameTakenError` if it is outdated."""
+
+    scan: ArchiveScan
+    timeline: int
+    handover: Handover
+
+    async def write(self, changed: Handover) -> None:
+        """Store the next version, if it differs."""
+        if changed != self.handover:
+            self.scan.context.fence()
+            self.handover = await self.scan.repository.handovers.write(self.timeline, changed)
+
+    async def deny(self, wanted: AbstractSet[AclBinding]) -> None:
+        """Create these ACLs and delete the other ones that it has created. Returns once every broker agrees."""
+        await self.change_acls(wanted)
+        await self.write(replace(self.handover, denied=tuple(acl for acl in self.handover.denied if acl in wanted)))
+
+    async def change_acls(self, wanted: AbstractSet[AclBinding]) -> None:
+        """Like `deny`, but the agreement continues to list the deleted ACLs."""
+        admin, surplus = self.scan.admin, set(self.handover.denied) - wanted
+        if not wanted and not surplus:
+            return
+        if missing := wanted - await admin.describe_acls(EVERYBODY):
+            await self.write(replace(self.handover, denied=tuple(sorted({*self.handover.denied, *missing}))))
+            await admin.create_acls(sorted(missing))
+        if surplus:
+            await admin.delete_acls(sorted(surplus))
+        await admin.refresh_brokers()
+        await run_concurrently(*(self._await_acls(node, wanted, surplus) for node in await admin.broker_ids()))
+
+    async def _await_acls(self, node: int, wanted: AbstractSet[AclBinding], deleted: AbstractSet[AclBinding]) -> None:
+        try:
+            async with asyncio.timeout(_BROKER_SECONDS):
+                while True:
+                    known = await self.scan.admin.describe_acls(EVERYBODY, node=node)
+                    if wanted <= known and known.isdisjoint(deleted):
+                        return
+                    await asyncio.sleep(_POLL_SECONDS)  # Kafka has no watch for this
+        except TimeoutError:
+            raise KafkaUnreachableError(f"broker {node} hasn't confirmed the changed ACLs yet") from None
+
+    async def show(self, detail: str = "", shown: Handover | None = None, compacted: Sequence[str] = ()) -> None:
+        """Write ``status.handover``, and the Archive's conditions if the cluster is closed."""
+        scan, before = self.scan, self.scan.archive.status.handover
+        status, fields = build_handover_status(shown or self.handover, detail, compacted), dict[str, object]()
+        if status != before:
+            fields["handover"] = merge_patch(before.manifest() if before else {}, status.manifest())
+        archive, now = scan.archive, scan.context.clock()
+        if closed := list_closed_conditions(archive, archive.status.conditions, status.stage, status.message, now):
+            fields |= {"conditions": [each.manifest() for each in closed], "observedGeneration": archive.generation}
+        await scan.store(fields)
+        if before is None or (before.stage, before.stranded_partitions) != (status.stage, status.stranded_partitions):
+            scan.context.enqueue(scan.cluster.key)
+
+    def describe_fact(self, fact: AuditFact, message: str, **detail: object) -> AuditEntry:
+        """An audit entry about the promotion, or about the last cancelled one if the fact is `PRIMARY_REOPENED`."""
+        request = self.handover.request
+        plan = self.handover.cancelled if request is None or fact is AuditFact.PRIMARY_REOPENED else request.id
+        return AuditEntry(fact, {"message": message, "timeline": self.timeline, **detail}, plan_hash=plan)
+
+    def publish(self, entry: AuditEntry, type_: Literal["Normal", "Warning"] = "Normal") -> None:
+        """Publish an audit entry as an Event."""
+        archive, message = self.scan.archive, entry.detail["message"]
+        logger.info("%s: %s", archive.key, message)
+        self.scan.context.events.publish(archive, type_, entry.fact.value, message, action="Handover")

@@ -1,0 +1,64 @@
+"""The ends of a primary's logs, and the offsets of its groups."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from sluice.api.archive import WRITER_GROUPS
+from sluice.concurrent_tasks import run_concurrently
+from sluice.engine.archive.writer import OWN_TOPICS
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.archive.writer_full_copy_decisions import is_restorable
+from sluice.plan.handover.closing import TopicLog
+from sluice.plan.kafka_types import SHARE, TopicDescription, TopicPartition
+from sluice.plan.text import describe_partitions
+
+Topics = Mapping[str, TopicDescription]
+_PENDING: Final = "UNSTABLE_OFFSET_COMMIT"
+
+
+def select_client_topics(topics: Topics) -> dict[str, TopicDescription]:
+    """The topics that belong neither to Kafka nor to Sluice."""
+    return {n: topic for n, topic in topics.items() if is_restorable(n) and not topic.internal and n not in OWN_TOPICS}
+
+
+async def read_logs(admin: KafkaAdmin, topics: Topics) -> tuple[dict[str, TopicLog], list[TopicPartition]]:
+    """Return the topics' logs, and the partitions whose last stable offset hasn't reached the end of the log.
+
+    A high watermark that doesn't move proves nothing: while a follower is slow, the leader has further records, and
+    acknowledges them later. The last stable offset is never above the high watermark, so it covers both.
+    """
+    by_topic = {name: [TopicPartition(name, part.id) for part in topic.partitions] for name, topic in topics.items()}
+    places = [place for its in by_topic.values() for place in its]
+    by_leader = await admin.partitions_by_leader(places, topics)
+    answers = await run_concurrently(*(admin.log_end_offsets(*led) for led in by_leader.items()))
+    ends = {place: end for answer in answers for place, end in answer.items()}
+    # Only leaders respond to these requests, which confirms that the ends didn't come from followers.
+    stable, starts = await admin.stable_offsets(places, topics), await admin.earliest_offsets(places, topics)
+    if unknown := [place for place in places if not (place in ends and place in stable and place in starts)]:
+        raise KafkaUnreachableError(f"Kafka didn't report the offsets of {describe_partitions(unknown)}")
+    logs = {
+        name: TopicLog(topics[name].id, [starts[p] for p in its], [max(ends[p], stable[p]) for p in its])
+        for name, its in by_topic.items()
+    }
+    return logs, sorted(place for place in places if stable[place] < ends[place])
+
+
+async def read_stable_groups(
+    admin: KafkaAdmin, topics: Topics
+) -> tuple[dict[str, dict[str, dict[int, int]]], list[str]]:
+    """Return the groups' offsets in these topics by topic id, and the groups that have offsets in a transaction."""
+    listed = await admin.list_all_groups()
+    wanted = [group for group, kind in listed.items() if kind != SHARE and not group.startswith(WRITER_GROUPS)]
+    answers = await admin.each_group_offsets(dict.fromkeys(wanted), require_stable=True)
+    for error in answers.errors.values():
+        if error.code != _PENDING:
+            raise error
+    groups: dict[str, dict[str, dict[int, int]]] = {}
+    for group, offsets in answers.found.items():
+        for (name, number), offset in offsets.items():
+            if name in topics:
+                groups.setdefault(group, {}).setdefault(topics[name].id, {})[number] = offset
+    return groups, sorted(answers.errors)

@@ -1,0 +1,121 @@
+"""A cluster that a standby has replaced: it remains closed, and reports the offsets that only it has."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.engine.handover.agreement import PrimaryAgreement
+from sluice.engine.handover.observation import Topics, read_logs, select_client_topics
+from sluice.engine.handover.report import explain_unclosable
+from sluice.journal.audit_entries import AuditFact
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
+from sluice.plan.archive.commits import GapCause, PartitionId
+from sluice.plan.handover.closing import DENY_READ, DENY_WRITE, describe_unstable
+from sluice.plan.handover.status_messages import build_handover_status
+from sluice.plan.handover.stranded import choose_lasting_acls, find_stranded
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.standby.handover import LossReport
+
+_FIRST_PAUSE: Final = timedelta(seconds=10)
+_LONGEST_PAUSE: Final = timedelta(hours=1)
+
+
+@dataclass
+class LossUpdates:
+    """Spaces out the reports of a growing loss, because a forgotten producer may write for months."""
+
+    last: datetime
+    pause: timedelta = timedelta()
+
+    def take_turn(self, now: datetime) -> bool:
+        """Return whether to store a report now, and if so double the pause."""
+        if is_due := abs(now - self.last) >= self.pause:
+            self.last, self.pause = now, min(max(2 * self.pause, _FIRST_PAUSE), _LONGEST_PAUSE)
+        return is_due
+
+
+async def keep_closed(agreement: PrimaryAgreement, updates: LossUpdates) -> None:
+    """Close the cluster if ACLs can do that, count its stranded offsets, and write the status."""
+    scan, admin = agreement.scan, agreement.scan.admin
+    copied, known = agreement.handover.copied, agreement.handover.loss
+    why_open = await explain_unclosable(scan)
+    state = f"Sluice can't close this cluster, because {why_open}, so stop its clients" if why_open else "it is closed"
+    if not why_open:
+        # On an external cluster, Sluice may be no super user, and still has to read the logs' leader epochs.
+        reads = [DENY_READ] if known is None and scan.cluster.spec.external is None else []
+        await agreement.deny({DENY_WRITE, *reads, *agreement.handover.denied})
+        if known is None:
+            with suppress(KafkaRefusedError):  # without the permission, they end at their timeout
+                await admin.abort_open_transactions()
+    if copied is None:
+        await agreement.show(f"{state}. The new primary hasn't reported yet which records it has")
+        return
+    topics = select_client_topics(await admin.describe_topics())
+    logs, unstable = await read_logs(admin, topics)
+    if unstable and known is None and not why_open:
+        await agreement.show(describe_unstable(unstable))
+        return
+    replaced = {} if known else await _find_replaced(agreement, topics)
+    loss = LossReport(not why_open, find_stranded(logs, copied, replaced, known.stranded if known else ()))
+    if known is None:
+        await _record_loss(agreement, loss, state)
+    elif loss != known and updates.take_turn(scan.context.clock()):
+        await agreement.write(replace(agreement.handover, loss=loss))
+    if not why_open:
+        await agreement.deny(choose_lasting_acls(topics, loss.stranded))
+    compacted = await _list_compacted(admin, {each.topic for each in loss.stranded})
+    await agreement.show(state, replace(agreement.handover, loss=loss), compacted)
+
+
+async def _record_loss(agreement: PrimaryAgreement, loss: LossReport, state: str) -> None:
+    scan, counted = agreement.scan, replace(agreement.handover, loss=loss)
+    status = build_handover_status(counted, state)
+    entry = agreement.describe_fact(AuditFact.PRIMARY_REPLACED, status.message, strandedOffsets=status.stranded_offsets)
+    if scan.cluster.spec.external is None:
+        await scan.try_audit(entry)
+    else:
+        with suppress(KafkaRefusedError):  # only a super user can write to a closed cluster
+            await scan.context.audit.write(scan.archive, scan.cluster, scan.admin, [entry])
+    await agreement.write(counted)
+    agreement.publish(entry, "Warning" if loss.stranded or not loss.is_closed else "Normal")
+
+
+async def _find_replaced(agreement: PrimaryAgreement, topics: Topics) -> dict[PartitionId, int]:
+    """Find the offsets from which logs differ from the standby's copy, as after a power cut or an unclean election."""
+    catalog, last = agreement.scan.repository.catalog, agreement.handover.copied_commit
+    await catalog.refresh()
+    if catalog.head is None or last < catalog.first_commit:
+        return {}
+    replaced: dict[PartitionId, int] = {}
+    async with aclosing(catalog.commits(last + 1, catalog.head.number)) as commits:
+        async for commit in commits:
+            if commit.timeline != agreement.timeline:
+                break
+            for gap in commit.gaps:
+                if gap.cause is GapCause.REPLACED:
+                    replaced[gap.place] = min(gap.first, replaced.get(gap.place, gap.first))
+    # After a disaster, the writer is usually fenced before it can record such a gap.
+    names = {topic.id: name for name, topic in topics.items()}
+    ends = {
+        TopicPartition(names[place.topic_id], place.partition): EpochEnd(position.epoch, position.offset)
+        for place, position in (await catalog.read_commit(last)).positions.items()
+        if place.topic_id in names and position.epoch != UNKNOWN and agreement.handover.final is None
+    }
+    with suppress(KafkaRefusedError):  # Sluice may not read the topics
+        for led, there in (await agreement.scan.admin.find_diverging(ends)).items() if ends else ():
+            if there.offset < ends[led].offset:
+                place = PartitionId(topics[led.topic].id, led.partition)
+                replaced[place] = min(there.offset, replaced.get(place, there.offset))
+    return replaced
+
+
+async def _list_compacted(admin: KafkaAdmin, names: Collection[str]) -> list[str]:
+    configs = await admin.each_topic_config(dict.fromkeys(sorted(names), (CLEANUP_POLICY,)))
+    return [name for name, config in configs.found.items() if "compact" in (config[CLEANUP_POLICY].value or "")]

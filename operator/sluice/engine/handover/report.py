@@ -1,0 +1,102 @@
+"""The facts about a primary that the standby's operator needs to decide whether a promotion would work."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from sluice.api.objects import key_of
+from sluice.api.reasons import Reason
+from sluice.api.topic import RETENTION_KEYS
+from sluice.engine.archive.status import assess_archive_writer
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.handover.observation import Topics, read_logs, select_client_topics
+from sluice.engine.runtime.topic_policies import approvals_for, find_sibling_clusters
+from sluice.kafka.admin.requests import chunks
+from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
+from sluice.plan.external_kafka_capabilities import explain_ignored_acls
+from sluice.plan.handover.acceptance import SWITCHING, list_unfinished_work
+from sluice.plan.handover.closing import DENY_WRITE
+from sluice.plan.hold.deny_acls import has_acls_on_resources
+from sluice.plan.kafka_types import SHARE
+from sluice.plan.standby.handover import Handover, PrimaryReport
+from sluice.plan.text import name_items
+from sluice.plan.user.acl_lockout import SETTING
+
+_DEFAULTS: Final = (*sorted(RETENTION_KEYS), "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms")
+
+
+async def build_primary_report(scan: ArchiveScan, handover: Handover, topics: Topics) -> PrimaryReport:
+    """Describe the primary, without ``waits_for``. It contains no times or counters, because each change is stored."""
+    selection, before = scan.selection, handover.primary or PrimaryReport()
+    # A topic that was created after the selection may still be selected.
+    unselected = set(selection.all_ids).difference(selection.names)
+    logs, _ = await read_logs(scan.admin, {n: t for n, t in select_client_topics(topics).items() if t.id in unselected})
+    is_closing = handover.stage in SWITCHING
+    return PrimaryReport(
+        blockers=tuple(_list_blockers(scan, is_closing=is_closing)),
+        unarchived=tuple(sorted(name for name, log in logs.items() if log.starts != log.ends)),
+        stop_clients_because=await explain_unclosable(scan),
+        approvals=approvals_for(scan.context, scan.cluster, topics.keys()),
+        defaults=before.defaults if is_closing else {**before.defaults, **await _read_defaults(scan)},
+        warnings=before.warnings if is_closing else await _warn_of_share_groups(scan),
+    )
+
+
+def _list_blockers(scan: ArchiveScan, *, is_closing: bool) -> list[str]:
+    context, archive = scan.context, scan.archive
+    clusters = scan.cluster.key, *map(key_of, find_sibling_clusters(context, scan.cluster))
+    kinds = "ReplayJob", "Erasure", "Archive"
+    bodies = (body for cluster in clusters for kind in kinds for body in context.index.of_cluster(cluster, kind))
+    blockers = list_unfinished_work((body for body in bodies if key_of(body) != archive.key), is_closing=is_closing)
+    if archive.status.rewriting:
+        blockers.append(f"a Job of the primary's {archive.key} is rewriting archived records: wait for it")
+    # A closed cluster has no new restore points, because its writer may not read.
+    if not is_closing and assess_archive_writer(scan)[0] is not Reason.READY:
+        blockers.append(f"the primary has no recent restore point of all records: see the status of its {archive.key}")
+    return blockers
+
+
+async def explain_unclosable(scan: ArchiveScan) -> str:
+    """Return why Deny ACLs can't close the cluster, or an empty string if they can."""
+    admin = scan.admin
+    if ignored := explain_ignored_acls(scan.cluster):
+        return ignored
+    try:
+        wildcards = await admin.describe_acls(name=DENY_WRITE.name)
+    except KafkaRefusedError as error:
+        return "it has no authorizer" if error.code in NO_ACLS else "Sluice's own user isn't allowed to read its ACLs"
+    if scan.cluster.spec.external is None:
+        return ""
+    if not (await admin.describe_cluster()).may_alter:
+        return "Sluice's own user doesn't have the Alter permission on the cluster, which it needs to create ACLs"
+    # The setting has no effect on topics once an ACL covers them all, as one of the archive writer's usually does.
+    if has_acls_on_resources([DENY_WRITE], wildcards):
+        return ""
+    with suppress(KafkaRefusedError):
+        settings = await admin.describe_settings_in_effect((await admin.broker_ids())[0], [SETTING])
+        if SETTING not in settings or settings[SETTING].value == "false":  # Kafka may list it without its value
+            return ""
+    return f"it may have {SETTING}=true, and an ACL for all topics would then lock out the archive writer"
+
+
+async def _read_defaults(scan: ArchiveScan) -> Mapping[str, str]:
+    """Topics show the defaults too, and unlike brokers they are visible to Sluice on a hosted Kafka service."""
+    defaults: dict[str, str] = {}
+    for names in chunks(sorted(scan.selection.names.values())):
+        node = (await scan.admin.broker_ids())[0]  # always the same one, in case the brokers' defaults differ
+        for config in (await scan.admin.each_topic_config(dict.fromkeys(names, _DEFAULTS), node=node)).found.values():
+            defaults |= {key: its.value for key, its in config.items() if not its.overridden and its.value is not None}
+        if len(defaults) == len(_DEFAULTS):
+            break
+    return defaults
+
+
+async def _warn_of_share_groups(scan: ArchiveScan) -> tuple[str, ...]:
+    if not (shared := sorted(group for group, kind in (await scan.admin.list_groups()).items() if kind == SHARE)):
+        return ()
+    return (
+        f"the progress of {name_items('share group', shared)} isn't copied to the standby, so records can be skipped or"
+        " repeated after a promotion. Set the start offsets on the new primary before you start these consumers",
+    )

@@ -1,0 +1,173 @@
+"""The two steps that the Archive's reconciler takes for standbys, and the cleanup when an Archive is deleted."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from sluice.api.objects import Archive, Key, cluster_key
+from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
+from sluice.archive.errors import ArchiveError, NameTakenError
+from sluice.engine.archive.bucket import AGAIN_SECONDS, NO_TOPICS, choose_scan_timeline
+from sluice.engine.archive.maintenance import end_maintenance
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.archive.writer import stop_writer
+from sluice.engine.handover.agreement import PrimaryAgreement
+from sluice.engine.handover.previous_primary import LossUpdates, keep_closed
+from sluice.engine.handover.switchover import ClosingWatch, close_primary, reopen_primary, report_or_accept
+from sluice.engine.runtime.archives import explain_archive_error
+from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.steps import Reports
+from sluice.kafka.errors import KafkaError
+from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.handover.acceptance import SWITCHING
+from sluice.plan.standby.handover import HandoverStage
+
+_SOON: Final = Outcome(1.0)
+
+
+class HandoverSteps:
+    """The primary's side of the agreement. While the cluster is closed, the steps end the reconciliation."""
+
+    def __init__(self) -> None:
+        self._watches: dict[Key, ClosingWatch] = {}
+        self._losses: dict[Key, LossUpdates] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered about an Archive."""
+        self._watches.pop(key, None)
+        self._losses.pop(key, None)
+
+    async def follow_outcome(self, scan: ArchiveScan) -> Reports | None:
+        """Step: act on a promotion or a cancellation. It runs before the writer's steps, because these may fail."""
+        timelines = scan.repository.catalog.amendments.timelines
+        own = next((each for each in reversed(timelines) if each.kafka_id == scan.kafka_id), None)
+        if own is None:
+            await _hide_handover(scan)
+            return None
+        agreement = PrimaryAgreement(scan, own.number, await scan.repository.handovers.read(own.number))
+        is_superseded = own != timelines[-1]
+        try:
+            if agreement.handover.stage is not HandoverStage.PROMOTED:
+                await _follow_cancellation(agreement, is_superseded=is_superseded)
+            elif is_superseded and isinstance(choose_scan_timeline(scan), NewTimeline):
+                await reopen_primary(agreement, "it is taking the archive back")
+            else:
+                return {scan.archive.key: await self._step_down(agreement)}
+        except NameTakenError:
+            return {scan.archive.key: _SOON}
+        if is_superseded or not (agreement.handover.standbys or agreement.handover.request):
+            self.forget(scan.archive.key)
+            await _hide_handover(scan)
+        else:
+            scan.handover = agreement.handover
+        return None
+
+    async def advance_switchover(self, scan: ArchiveScan) -> Reports | None:
+        """Step: report to the standbys, and close the cluster for a switchover. It needs a running writer."""
+        if scan.handover is None:
+            return None
+        key, agreement = scan.archive.key, PrimaryAgreement(scan, scan.timeline.number, scan.handover)
+        try:
+            try:
+                await self._advance(agreement)
+                detail = agreement.handover.primary.waits_for if agreement.handover.primary else ""
+            except (KafkaError, ClusterNotReadyError) as error:
+                detail = error.message
+                await _report_failure(agreement)
+        except NameTakenError:
+            return {key: _SOON}
+        if agreement.handover.stage is HandoverStage.OPEN and agreement.handover.denied:  # the reopening has failed
+            return {key: _SOON}
+        await agreement.show(detail)
+        if agreement.handover.stage in SWITCHING:
+            return {key: _SOON}
+        self.forget(key)
+        return None
+
+    async def _advance(self, agreement: PrimaryAgreement) -> None:
+        key = agreement.scan.archive.key
+        if agreement.handover.stage not in SWITCHING:
+            await report_or_accept(agreement)
+        if agreement.handover.stage in SWITCHING and (request := agreement.handover.request) is not None:
+            if key not in self._watches or self._watches[key].request_id != request.id:
+                await agreement.show()  # before any ACL, because `abandon_switchover` relies on the status
+                self._watches[key] = ClosingWatch(request.id)
+            await close_primary(agreement, request, self._watches[key])
+
+    async def _step_down(self, agreement: PrimaryAgreement) -> Outcome:
+        scan, key = agreement.scan, agreement.scan.archive.key
+        if task := scan.archive.status.rewriting:
+            await end_maintenance(scan.context, scan.archive, task)
+            await scan.store({"rewriting": None})
+        if scan.archive.status.topics is not None:
+            await scan.store(NO_TOPICS)
+        try:
+            await keep_closed(agreement, self._losses.setdefault(key, LossUpdates(scan.context.clock())))
+        except KafkaError as error:
+            shown = scan.archive.status.handover
+            if shown is not None and shown.stranded_offsets is not None:  # the status keeps the last count
+                raise
+            await agreement.show(f"it may still be open: {error.message}", replace(agreement.handover, loss=None))
+        await stop_writer(scan)
+        if agreement.handover.loss is not None:
+            self._watches.pop(key, None)
+        return _SOON if key in self._watches else Outcome(AGAIN_SECONDS)
+
+
+async def _hide_handover(scan: ArchiveScan) -> None:
+    if scan.archive.status.handover is not None:
+        await scan.store({"handover": None})
+        scan.context.enqueue(scan.cluster.key)
+
+
+async def _follow_cancellation(agreement: PrimaryAgreement, *, is_superseded: bool) -> None:
+    archive, handover = agreement.scan.archive, agreement.handover
+    if (request := handover.request) is not None:
+        if is_superseded:
+            await agreement.write(handover.cancel("another Kafka cluster has taken over the archive"))
+        elif archive.annotations.get(CANCEL_SWITCHOVER) == request.id:
+            who = archive.annotations.get(SWITCHOVER_CANCELLED_BY) or "someone"
+            await agreement.write(handover.cancel(f"{who} set {CANCEL_SWITCHOVER} on the primary's {archive.key}"))
+        elif request.id == handover.cancelled:
+            await agreement.write(handover.cancel(handover.cancelled_because))
+    if agreement.handover.stage not in SWITCHING:
+        await reopen_primary(agreement)
+        if archive.status.handover is not None and archive.status.handover.stage in SWITCHING:
+            await agreement.show()
+
+
+async def _report_failure(agreement: PrimaryAgreement) -> None:
+    """Kafka's errors vary, so only the status contains them. A failure doesn't withdraw the final state."""
+    handover = agreement.handover
+    if handover.stage is HandoverStage.CLOSED or handover.primary is None:
+        return
+    message = f"a request to the primary has failed: see status.handover of its {agreement.scan.archive.key}"
+    if handover.stage is HandoverStage.OPEN:
+        report = replace(handover.primary, blockers=(message,), waits_for="")
+    else:
+        report = replace(handover.primary, waits_for=message)
+    await agreement.write(replace(handover, primary=report))
+
+
+async def abandon_switchover(context: Context, archive: Archive) -> None:
+    """Cancel the switchover of an Archive that is being deleted, because nothing could reopen its cluster later."""
+    shown, timeline = archive.status.handover, archive.status.timeline
+    if shown is None or timeline is None or shown.stage not in (HandoverStage.REQUESTED, *SWITCHING):
+        return
+    scan, cluster = ArchiveScan(context, [archive]), cluster_key(archive.spec.cluster_ref, archive.namespace)
+    scan.cluster, scan.admin = await context.clusters.connect_for_cleanup(cluster)
+    try:
+        scan.found = await context.archives.open(archive)
+        agreement = PrimaryAgreement(scan, timeline, await scan.found.handovers.read(timeline))
+        if agreement.handover.stage is HandoverStage.PROMOTED:
+            await keep_closed(agreement, LossUpdates(context.clock()))
+            return
+        if agreement.handover.request is not None:
+            await agreement.write(agreement.handover.cancel(f"the primary's {archive.key} was deleted"))
+        await reopen_primary(agreement)
+        await _hide_handover(scan)
+    except ArchiveError as error:
+        reason, message = explain_archive_error(error)
+        raise WaitingError(reason, f"Sluice has to cancel the switchover first: {message}", AGAIN_SECONDS) from error

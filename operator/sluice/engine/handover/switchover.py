@@ -1,0 +1,143 @@
+"""Accepting a switchover, closing the primary for it, and reopening the primary if it is cancelled."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from sluice.engine.archive.step_values import ArchiveScan
+from sluice.engine.handover.agreement import PrimaryAgreement
+from sluice.engine.handover.observation import Topics, read_logs, read_stable_groups, select_client_topics
+from sluice.engine.handover.report import build_primary_report
+from sluice.journal import audit, ledger
+from sluice.journal.audit_entries import AuditFact
+from sluice.kafka.admin.groups import OFFSETS_TOPIC
+from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
+from sluice.plan.archive.commits import RestorePoint
+from sluice.plan.archive.writer_full_copy_decisions import select_recorded_acls
+from sluice.plan.handover import closing
+from sluice.plan.handover.acceptance import SWITCHING, explain_refused_switchover
+from sluice.plan.handover.closing import DENY_READ, DENY_WRITE, Standstill
+from sluice.plan.hold.deny_acls import EVERYBODY
+from sluice.plan.standby.handover import FinalState, HandoverStage, PromotionRequest
+from sluice.plan.text import name_items
+
+
+@dataclass
+class ClosingWatch:
+    """The last readings during one switchover. An operator that has lost them only waits a few seconds longer."""
+
+    request_id: str
+    logs: Standstill | None = None
+    groups: Standstill | None = None
+
+
+async def report_or_accept(agreement: PrimaryAgreement) -> None:
+    """Keep the report of an open primary current, and accept a requested switchover if nothing prevents it."""
+    scan, handover = agreement.scan, agreement.handover
+    topics = await scan.admin.describe_topics()
+    report = await build_primary_report(scan, handover, topics)
+    if (request := handover.request) is None:
+        await agreement.write(replace(handover, primary=report))
+    elif refusal := explain_refused_switchover(report, request) or await _explain_long_closure(scan, topics):
+        await agreement.write(replace(handover, primary=replace(report, waits_for=refusal)))
+    else:
+        entry = agreement.describe_fact(
+            AuditFact.SWITCHOVER_ACCEPTED,
+            f"Sluice is closing this cluster for the switchover to {request.cluster}",
+            by=request.requested_by,
+            reason=request.reason,
+            approvers=request.approvers,
+            brokenGlass=request.broken_glass,
+            clientsStopped=request.clients_stopped,
+        )
+        await scan.context.audit.write(scan.archive, scan.cluster, scan.admin, [entry], "the switchover can't start")
+        await agreement.write(replace(handover, stage=HandoverStage.CLOSING, primary=report))
+        agreement.publish(entry)
+
+
+async def _explain_long_closure(scan: ArchiveScan, topics: Topics) -> str:
+    """Find what the closing would have to wait for while the clients can still work. Unreadable offsets raise."""
+    selected = {name: t for name, t in select_client_topics(topics).items() if t.id in scan.selection.names}
+    archived = {topic.topic_id for topic in scan.point.point.topics} if scan.point and scan.point.point else set()
+    if new := sorted(name for name, topic in selected.items() if topic.id not in archived):
+        return f"waiting for a restore point that includes {name_items('topic', new)}"
+    await read_logs(scan.admin, selected)
+    await scan.admin.list_all_groups()
+    return ""
+
+
+async def close_primary(agreement: PrimaryAgreement, request: PromotionRequest, watch: ClosingWatch) -> None:
+    """Take the next step of `plan.handover.closing`, or check that a closed primary hasn't changed."""
+    scan, admin, accepted = agreement.scan, agreement.scan.admin, agreement.handover.primary
+    uses_acls = accepted is not None and not accepted.stop_clients_because
+    denies_reads = uses_acls and DENY_READ in {*agreement.handover.denied, *await admin.describe_acls(EVERYBODY)}
+    if uses_acls:
+        await agreement.deny({DENY_WRITE, DENY_READ} if denies_reads else {DENY_WRITE})
+    topics = await admin.describe_topics()
+    report = await build_primary_report(scan, agreement.handover, topics)
+    if refusal := explain_refused_switchover(report, request):  # the clients must not wait for a person
+        await agreement.write(replace(agreement.handover.cancel(refusal), primary=report))
+        await reopen_primary(agreement)
+        return
+
+    final, unselected = agreement.handover.final, set(scan.selection.all_ids).difference(scan.selection.names)
+    of_clients = {name: t for name, t in select_client_topics(topics).items() if t.id not in unselected}
+    # The operator continues to write audit entries. Those after the last restore point only remain in this cluster.
+    journal = {ledger.TOPIC} if denies_reads or final else {ledger.TOPIC, audit.TOPIC}
+    compared = of_clients | {name: topics[name] for name in journal & topics.keys()}
+    # An offset commit that was authorized in time may still be waiting for a follower, or for its transaction.
+    logs, unstable = await read_logs(admin, {n: t for n, t in topics.items() if n in compared or n == OFFSETS_TOPIC})
+    groups, pending = await read_stable_groups(admin, of_clients)
+    commit = await scan.repository.catalog.read_commit(final.commit) if final else scan.point
+    ignored = {OFFSETS_TOPIC, *scan.selection.own} - journal
+    is_archived = (
+        commit is not None
+        and commit.point is not None
+        and not closing.list_unarchived_changes(commit.point, logs, ignored)
+        and await _has_current_acls(scan, commit.point)
+    )
+    now = scan.context.clock()
+    watch.logs = closing.observe_standstill(watch.logs, {name: logs[name].ends for name in of_clients}, now)
+    watch.groups = closing.observe_standstill(watch.groups, groups, now)
+    if final is not None and is_archived and not pending and final.groups == groups:
+        return
+
+    seen = closing.ClosingObservation(watch.logs, watch.groups, unstable, pending, is_archived, denies_reads)
+    decision = closing.decide_closing(seen, now, uses_acls=uses_acls)
+    waits_for = decision.waits_for
+    if decision.aborts_transactions:
+        with suppress(KafkaRefusedError):  # without the permission, they end at their timeout
+            if await admin.abort_open_transactions():  # one of them may have committed offsets at the last moment
+                waits_for = waits_for or "aborting open transactions"
+    final = None if waits_for or commit is None else FinalState(commit.number, groups)
+    stage = HandoverStage.CLOSED if final else HandoverStage.CLOSING
+    await agreement.write(
+        replace(agreement.handover, stage=stage, final=final, primary=replace(report, waits_for=waits_for))
+    )
+    if uses_acls and decision.denies_reads != denies_reads:
+        await agreement.deny({DENY_WRITE, DENY_READ} if decision.denies_reads else {DENY_WRITE})
+
+
+async def _has_current_acls(scan: ArchiveScan, point: RestorePoint) -> bool:
+    """Revocations and holds reach the standby as the ACLs of a restore point."""
+    try:
+        return select_recorded_acls(await scan.admin.describe_acls()) == list(point.acls)
+    except KafkaRefusedError as error:
+        if error.code in NO_ACLS:
+            return True
+        raise
+
+
+async def reopen_primary(agreement: PrimaryAgreement, why: str = "") -> None:
+    """Delete the ACLs of a cluster that was closed. By default, the reason is that its switchover was cancelled."""
+    scan, handover = agreement.scan, agreement.handover
+    shown = scan.archive.status.handover
+    if not handover.denied and (shown is None or shown.stage not in SWITCHING):
+        return
+    why = why or f"the switchover was cancelled: {handover.cancelled_because or 'the standby withdrew its request'}"
+    entry = agreement.describe_fact(AuditFact.PRIMARY_REOPENED, f"this cluster is open to clients again, because {why}")
+    await agreement.change_acls(set())
+    await scan.try_audit(entry)
+    await agreement.write(replace(handover, denied=()))
+    agreement.publish(entry)

@@ -1,0 +1,1 @@
+"""Decisions of a primary's operator when a standby is promoted."""

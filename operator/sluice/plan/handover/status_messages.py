@@ -1,0 +1,61 @@
+"""``status.handover`` of a primary's Archive."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import accumulate
+from typing import Final
+
+from sluice.api.archive import HandoverStatus
+from sluice.api.standby import CANCEL_SWITCHOVER, StrandedRange
+from sluice.plan.standby.handover import Handover, HandoverStage, LossReport
+from sluice.plan.text import format_count, join_sentences, name_items
+
+_MOST_RANGE_BYTES: Final = 500_000
+_RANGE_BYTES: Final = 80
+"""The size of a range in JSON, without its topic's name."""
+
+
+def build_handover_status(handover: Handover, detail: str = "", compacted: Sequence[str] = ()) -> HandoverStatus:
+    """Describe an agreement. ``detail`` is what the operator is waiting for, or why it can't continue."""
+    request, loss = handover.request, handover.loss
+    ranges = loss.stranded if loss else ()
+    fitting = sum(size <= _MOST_RANGE_BYTES for size in accumulate(2 * len(r.topic) + _RANGE_BYTES for r in ranges))
+    return HandoverStatus(
+        stage=handover.stage.value,
+        message=join_sentences(filter(None, _describe_stage(handover, detail))),
+        standbys=sorted(handover.standbys.values()),
+        id=request.id if request else None,
+        mode=request.mode if request else None,
+        new_primary=request.cluster if request else None,
+        new_primary_kafka_id=request.kafka_id if request else None,
+        stranded_offsets=sum(each.end - each.start for each in ranges) if loss else None,
+        stranded_partitions=len(ranges) if loss else None,
+        stranded=[StrandedRange(**each._asdict()) for each in ranges[:fitting]] or None,
+        compacted=sorted({each.topic for each in ranges[:fitting]}.intersection(compacted)) or None,
+    )
+
+
+def _describe_stage(handover: Handover, detail: str) -> list[str]:
+    if (request := handover.request) is None:
+        return [f"this cluster is the primary of {format_count(len(handover.standbys), 'standby')}", detail]
+    if handover.stage is HandoverStage.PROMOTED:
+        replaced = f"{request.cluster} has replaced this cluster as the primary, in a {request.mode.lower()}"
+        return [replaced, detail, _describe_loss(handover.loss) if handover.loss else ""]
+    state = {
+        HandoverStage.REQUESTED: f"the switchover to {request.cluster} can't start yet",
+        HandoverStage.CLOSING: f"this cluster is closing for the switchover to {request.cluster}",
+        HandoverStage.CLOSED: f"this cluster is closed, and {request.cluster} is copying its last records",
+    }[handover.stage]
+    return [state, detail, f"to cancel the switchover, annotate the Archive with {CANCEL_SWITCHOVER}={request.id}"]
+
+
+def _describe_loss(loss: LossReport) -> str:
+    if not loss.stranded:
+        return "the new primary has all of this cluster's records"
+    offsets, topics = sum(each.end - each.start for each in loss.stranded), {each.topic for each in loss.stranded}
+    return (
+        f"the new primary is missing {format_count(offsets, 'offset')} of {name_items('topic', sorted(topics))}, which"
+        " the Archive's status.handover.stranded lists. Copy these records before retention deletes them, and stop this"
+        " cluster's consumers, because they can still read them"
+    )
