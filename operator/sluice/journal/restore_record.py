@@ -15,7 +15,7 @@ from typing import Final
 from pydantic import TypeAdapter
 
 from sluice.api.restore import RestoreStatus
-from sluice.journal.internal_topic import InternalTopic
+from sluice.journal.internal_topic import InternalTopic, Settings
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.restore.frozen_plan import RestorePlan
@@ -78,9 +78,9 @@ def decode_record(data: bytes) -> RestoreRecord:
     return _RECORD.validate_python(document)
 
 
-def open_record_topic(admin: KafkaAdmin, fence: Callable[[], None]) -> InternalTopic:
+def open_record_topic(admin: KafkaAdmin, fence: Callable[[], None], optional: Settings = ()) -> InternalTopic:
     """The topic with the record of a restore or a standby."""
-    return InternalTopic(admin, fence, RECORD_TOPIC, _CONFIG)
+    return InternalTopic(admin, fence, RECORD_TOPIC, _CONFIG, optional)
 
 
 class RestoreRecords:

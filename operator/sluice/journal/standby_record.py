@@ -13,13 +13,15 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.standby.record import StandbyRecord
 
 _RECORD: Final = TypeAdapter(StandbyRecord)
+_SMALL_SEGMENTS: Final = (("segment.bytes", str(16 * 1024 * 1024)),)
+"""Kafka never compacts the newest segment, and the operator reads the whole topic."""
 
 
 class StandbyRecords:
     """The record is a single Kafka record, so each change is atomic, and compaction removes the earlier versions."""
 
     def __init__(self, admin: KafkaAdmin, fence: Callable[[], None]) -> None:
-        self._topic = open_record_topic(admin, fence)
+        self._topic = open_record_topic(admin, fence, _SMALL_SEGMENTS)
 
     async def read(self) -> StandbyRecord | None:
         """The newest version; None if this Kafka cluster has never been a standby. Raises `KafkaError`."""

@@ -15,6 +15,8 @@ def compress_assignment(text: str) -> str:
     value = json.loads(text)
     # A slice stands beside its bookmarks, since their offsets begin with the same digits.
     large = [value.pop("routes"), list(zip(value.pop("slices"), value.pop("bookmarks"), strict=True))]
+    if "standby" in value:
+        large.append(value.pop("standby"))
     value[_COMPRESSED] = b64encode(zlib.compress(json.dumps(large, separators=(",", ":")).encode())).decode()
     return json.dumps(value, sort_keys=True, separators=(",", ":"))
 
@@ -24,8 +26,10 @@ def expand_assignment(value: dict[str, Any]) -> dict[str, Any]:
     if _COMPRESSED not in value:
         return value
     try:
-        routes, pairs = json.loads(zlib.decompress(b64decode(value[_COMPRESSED])))
+        routes, pairs, *standby = json.loads(zlib.decompress(b64decode(value[_COMPRESSED])))
     except zlib.error as error:
         raise ValueError(f"its field {_COMPRESSED} is damaged: {error}") from error
     expanded = {"routes": routes, "slices": [row for row, _ in pairs], "bookmarks": [marks for _, marks in pairs]}
+    if standby:
+        expanded["standby"] = standby[0]
     return {name: field for name, field in value.items() if name != _COMPRESSED} | expanded

@@ -52,6 +52,7 @@ from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import delete_former_pod, readiness_times, write_template
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
+from sluice.engine.handover.closed_cluster import find_closing_archive, show_closure
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
@@ -60,6 +61,7 @@ from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.import_requests import InventoryRequests
 from sluice.engine.runtime.index import Body, IndexChange
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.standby.metrics import measure_stored_standby
 from sluice.engine.topic.retention_classes import warn_of_longer_retention
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.log_levels import read_log_levels
@@ -127,6 +129,7 @@ class ClusterReconciler:
 
     async def _reconcile_one(self, key: Key) -> Outcome:
         cluster: Cluster | None = self._context.index.resource(key)
+        measure_stored_standby(self._context, key)
         if cluster is not None and is_read_only(cluster):  # also if it is paused, or can't be reached
             self._probing.forget(key)
         if cluster is not None and cluster.deleting and self._slowed.delays_deletion(cluster):
@@ -185,7 +188,10 @@ class ClusterReconciler:
         except (KafkaError, WaitingError) as error:
             await self._inventories.refuse(cluster, error.message)
             raise
-        self._probing.update(cluster)
+        if find_closing_archive(self._context, cluster) is None:
+            self._probing.update(cluster)
+        else:  # the Deny ACLs may apply to the probe too
+            self._probing.forget(cluster.key)
         return Outcome(requeue_after=READY_AGAIN)
 
     async def _reconcile_managed(self, cluster: Cluster) -> Outcome:
@@ -335,4 +341,5 @@ class ClusterReconciler:
     async def _write(self, cluster: Cluster, report: ClusterReport) -> None:
         self._reassignments.publish_events(cluster, report.nodes, report.observed.desired.leaving)
         status = build_cluster_status(cluster, report, self._context.clock())
-        await conditions.write_status(self._context, cluster, await self._restores.add_restore(cluster, status))
+        status = await show_closure(self._context, cluster, await self._restores.add_restore(cluster, status))
+        await conditions.write_status(self._context, cluster, status)

@@ -30,18 +30,29 @@ class IdlePositionKeeper:
         """Drop what is remembered of a cluster's positions."""
         self._last_looks.pop(key, None)
 
+    def is_due(self, current: RestorePass) -> bool:
+        """Whether it is time to look at the positions again."""
+        last = self._last_looks.get(current.cluster.key)
+        return last is None or abs(current.context.clock() - last[0]) >= _EVERY
+
     async def keep_alive(self, current: RestorePass, plan: RestorePlan, positions: Positions) -> None:
         """Commit again if that is due. ``positions`` has all partitions with records."""
+        if self.is_due(current):
+            done = {
+                place: positions[place] for place, (_, end) in plan.ranges.items() if positions[place].offset >= end
+            }
+            await self.renew(current, plan.assign_shards(), positions, done)
+
+    async def renew(
+        self, current: RestorePass, shards: Mapping[TopicPartition, int], positions: Positions, done: Positions
+    ) -> None:
+        """Commit the ``done`` positions, and those of the ``shards`` that haven't moved since the last call."""
         context, key, now = current.context, current.cluster.key, current.context.clock()
         looked_at, before = self._last_looks.get(key, (None, {}))
-        if looked_at is not None and abs(now - looked_at) < _EVERY:
-            return
         if looked_at is not None:
-            ranges = plan.ranges
-            done = {place: positions[place] for place, (_, end) in ranges.items() if positions[place].offset >= end}
             await recommit_positions(current.admin, current.run_name, done)
             unfinished: dict[int, list[TopicPartition]] = defaultdict(list)
-            for place, shard in plan.assign_shards().items():
+            for place, shard in shards.items():
                 if place not in done:
                     unfinished[shard].append(place)
             pods = await list_worker_pods(context.kube, key.namespace, RESTORE_WORKERS.objects(current.cluster).job)

@@ -42,6 +42,8 @@ from sluice.plan.standby.status import list_notes_when_ready, report_standby_int
 from sluice.plan.text import join_sentences
 
 _AGAIN_SECONDS: Final = 3.0
+_SECONDS_PER_PARTITION: Final = 0.001
+"""A large standby is reconciled less often, so that it needs about a tenth of a CPU core at most."""
 _PROMOTING_SECONDS: Final = 1.0
 """No client can write during a promotion."""
 _PLAN_AGAIN_SECONDS: Final = 15.0
@@ -88,6 +90,7 @@ class ClusterRestores:
         restore = cluster.status.restore
         has_waiting_plan = restore is not None and restore.commit is not None and restore.start_time is None
         seconds = _PLAN_AGAIN_SECONDS if has_waiting_plan else _AGAIN_SECONDS
+        seconds = max(seconds, self._actions.standbys.count_partitions(key) * _SECONDS_PER_PARTITION)
         if _is_promoting(restore):
             seconds = _PROMOTING_SECONDS
         return Outcome(min(outcome.requeue_after or seconds, seconds))
@@ -159,7 +162,7 @@ class ClusterRestores:
         reason, message = _explain_error(error)
         stalled = isinstance(error, UserError | KafkaRefusedError | ArchiveError) and reason not in _PASSING
         record = self._actions.forget_record(cluster.key)
-        restore = self._actions.standbys.note_error(cluster.key) or restore
+        restore = self._actions.standbys.note_error(cluster.key, error) or restore
         was_running = restore is not None and restore.phase is RestorePhase.RUNNING
         # Workers that have yet to start keep the key, because the next reconciliation would only create it again.
         if (record is not None or was_running) and reason is not Reason.WORKERS_NOT_STARTED:

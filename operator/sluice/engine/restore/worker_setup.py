@@ -40,7 +40,7 @@ from sluice.worker.compressed_assignment import compress_assignment
 from sluice.worker.pace.rate import Rates
 from sluice.worker.restore.options import RestoreOptions
 
-_LARGEST_ASSIGNMENT: Final = 1_000_000
+LARGEST_ASSIGNMENT: Final = 1_000_000
 """A ConfigMap holds 1 MiB."""
 _EPOCH: Final = 1
 """Names the ConfigMap with the assignment. Release 0.3.0, whose workers read by grants, has the one before."""
@@ -74,7 +74,7 @@ def build_assignment(
 def encode_assignment(assignment: Assignment) -> str:
     """The workers' file. Release 0.3.0 can't read a compressed one, and began no restore that needs that."""
     text = assignment.to_json()
-    return text if len(text) <= _LARGEST_ASSIGNMENT else compress_assignment(text)
+    return text if len(text) <= LARGEST_ASSIGNMENT else compress_assignment(text)
 
 
 def require_room(plan: RestorePlan) -> None:
@@ -82,7 +82,7 @@ def require_room(plan: RestorePlan) -> None:
     # The new ids will be as random as these, and no repetition that compression could remove.
     ids = {topic.name: topic.source_id[::-1] for topic in plan.topics}
     sample = build_assignment(plan, "", "", KafkaAccess(()), ids, dict.fromkeys(ids, 2**30))
-    if len(encode_assignment(sample)) > _LARGEST_ASSIGNMENT:
+    if len(encode_assignment(sample)) > LARGEST_ASSIGNMENT:
         raise block_restore(
             f"{format_count(len(sample.routes), 'topic')} with {format_count(len(sample.slices), 'partition')} are too"
             " many for one restore. Remove spec.restoreFrom, and copy the topics with ReplayJobs that use"

@@ -21,7 +21,7 @@ from sluice.plan.standby import status as standby_status
 from sluice.plan.standby.handover import PromotionRequest
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.record import StandbyRecord
-from sluice.plan.standby.topics import has_erased_key
+from sluice.plan.standby.topics import find_erased_topics
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms
 
@@ -34,13 +34,13 @@ async def finish_promotion(
     await workers.stop(current, record.plan, list(record.topics))
     await step.read_positions(require_stable=True)
     positions, is_failover = step.positions, request.mode is PromotionMode.FAILOVER
-    progress = assess_progress(record, step.list_wanted(applied), positions)
+    progress = step.assess(applied)
     if step.handover.copied is None:
         copied = {
             topic.source_id: {place.partition: positions[place].offset for place in topic.places if place in positions}
             for topic in record.topics.values()
         }
-        commit = min((position.note.commit for position in positions.values()), default=applied.commit)
+        commit = progress.oldest_commit or applied.commit
         await step.agree(replace(step.handover, copied=copied, copied_commit=commit))
     plan = await _add_other_ids(step.plan_at(applied), catalog)
     if is_failover:  # the ledger may list replays whose records were lost
@@ -57,17 +57,16 @@ async def finish_promotion(
     warnings = [*progress.list_warnings(), *standby_status.warn_of_other_topics(applied.point)]
     warnings += step.handover.primary.warnings if step.handover.primary else ()
     await catalog.refresh_amendments()  # an Erasure that comes after this finds the promotion in the agreement
-    if erased := sorted(n for n, topic in record.topics.items() if has_erased_key(topic, catalog.amendments.erased)):
+    if erased := sorted(find_erased_topics(record, catalog.amendments.erased)):
         warnings.append(
             f"a key of {name_items('topic', erased)} was erased from the archive during the promotion, but may remain"
             " in this cluster. Repeat the Erasure here"
         )
     final = _make_final_record(record, plan, status, positions, request.requested_by)
     warnings += await _open_topics(current, final, positions)
-    is_whole, now = not progress.holes and not request.left_behind, current.context.clock()
-    return await _audit(
-        current, final, standby_status.report_standby_end(status, request.mode, warnings, now, is_whole=is_whole)
-    )
+    incomplete = sorted({*progress.outdated, *(hole.topic for hole in progress.holes), *request.left_behind})
+    result = standby_status.report_standby_end(status, request.mode, warnings, current.context.clock(), incomplete)
+    return await _audit(current, final, result)
 
 
 async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record: StandbyRecord) -> RestoreRecord:

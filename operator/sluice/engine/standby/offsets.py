@@ -17,6 +17,7 @@ from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
 from sluice.plan.standby.groups import (
     PrimaryOffsets,
     choose_primary_offsets,
+    list_final_groups,
     plan_standby_groups,
     translate_primary_groups,
 )
@@ -29,33 +30,49 @@ _UNMAPPED: Final = "the map of its offsets is incomplete, so consumer groups wou
 
 
 async def follow_offsets(
-    step: StandbyPass, point: RestorePoint, final: FinalState | None = None, *, is_last: bool = False
+    step: StandbyPass,
+    newest: RestorePoint,
+    applied: RestorePoint | None,
+    final: FinalState | None = None,
+    *,
+    is_last: bool = False,
 ) -> None:
-    """Apply the offsets of a restore point, or a closed primary's ``final`` ones.
+    """Delete the records that the ``newest`` restore point no longer has, and set the groups.
 
-    All partitions must have applied this point. With a newer point, a stream processor could skip input whose output
-    hasn't reached the standby.
+    The groups are a closed primary's ``final`` ones, or those of the point that all partitions have ``applied``. With a
+    newer point, a stream processor could skip input whose output hasn't reached the standby. Records are deleted even
+    if the workers have stopped, because a full disk may be the cause.
     """
     admin, known = step.current.admin, step.known
-    offsets = choose_primary_offsets(step.record, step.positions, point, final)
+    archived = list_final_groups(final) if final else applied.groups if applied else {}
+    offsets = choose_primary_offsets(step.record, step.positions, newest, archived, audit.TOPIC)
     translated = await _translate(step, offsets)
     firsts = await admin.earliest_offsets(list(offsets.starts)) if offsets.starts else {}
-    wanted = translate_primary_groups(offsets.groups, translated, firsts)
+    starts = {at: translated[at].get(start, 0) for at, start in offsets.starts.items() if at not in offsets.untrimmed}
+    raised = {place: start for place, start in starts.items() if start > firsts[place]}
+    await _delete_records(step, raised)
+    if not is_last and step.is_due("map", _TRIM_MAP_EVERY):
+        await _trim_map(step, offsets)
+    if applied is None:
+        return
+    wanted = translate_primary_groups(offsets.groups, translated, firsts | raised)
     listed = [group for group, kind in (await admin.list_groups()).items() if kind != SHARE]
     present = await admin.list_group_offsets({group: None for group in listed if not group.startswith(WORKERS_GROUPS)})
     changes = plan_standby_groups(wanted, present, offsets.starts, is_last=is_last)
     for group in changes.deletions:
         await admin.delete_group(group)
     await commit_restored_groups(step.current, changes.commits)
-    known.groups, known.groups_time = len(wanted), format_ms(point.complete_ms)
-    # After the groups have moved, so that none is left before the first record.
-    starts = {place: translated[place].get(start, 0) for place, start in offsets.starts.items()}
-    await _delete_records(step, {place: start for place, start in starts.items() if start > firsts[place]})
-    if not is_last and step.is_due("map", _TRIM_MAP_EVERY):
-        mapped, fills = _name_in_map(step.record), step.record.fills
-        needed = {name: offsets.starts.get(place, fills[place].start) for place, name in mapped.items()}
-        await known.offset_map.trim(admin, needed, {name: step.positions[place] for place, name in mapped.items()})
-        step.note_done("map")
+    known.groups, known.groups_time = len(wanted), format_ms(applied.complete_ms)
+
+
+async def _trim_map(step: StandbyPass, offsets: PrimaryOffsets) -> None:
+    """Sluice's own topics never lose their first records, so only their groups keep parts of the map."""
+    mapped, positions = _name_in_map(step.record), step.positions
+    needed = {mapped[at]: min(of, default=positions[at].offset) for at, of in offsets.list_by_partition().items()}
+    await step.known.offset_map.trim(
+        step.current.admin, needed, {mapped[at]: positions[at] for at in mapped.keys() & positions.keys()}
+    )
+    step.note_done("map")
 
 
 def _name_in_map(record: StandbyRecord) -> dict[TopicPartition, MappedPartition]:
@@ -73,16 +90,13 @@ async def _translate(step: StandbyPass, offsets: PrimaryOffsets) -> dict[TopicPa
     found = await step.known.offset_map.translate(step.current.admin, asked, positions)
     translated = {place: found.get(mapped[place], {}) for place in wanted}
     unmapped = {place.topic for place in wanted if not asked[mapped[place]] <= translated[place].keys()}
+    unmapped -= {place.topic for place in offsets.untrimmed}  # a group that was rewound there only repeats more
     await step.save(record.with_topics(*(replace(record.topics[name], outdated=_UNMAPPED) for name in unmapped)))
     return translated
 
 
 async def _delete_records(step: StandbyPass, before: Mapping[TopicPartition, int]) -> None:
-    """Leave the audit log alone, which has the standby's own entries too, and Sluice's compacted topics."""
-    admin, topics = step.current.admin, step.record.topics
-    kept = {audit.TOPIC, *(name for name, topic in topics.items() if topic.is_journal and topic.is_compacted)}
-    before = {place: offset for place, offset in before.items() if place.topic not in kept}
-    names = sorted({place.topic for place in before})
+    admin, names = step.current.admin, sorted({place.topic for place in before})
     errors = await admin.trim(before, await admin.describe_topics(names)) if before else {}
     step.known.warnings["retention"] = [
         f"Sluice couldn't delete the records that the primary has deleted: {error.message}"

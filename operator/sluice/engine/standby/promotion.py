@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sluice.api.reasons import Reason
+from sluice.api.replay_approval import ReplayApproval
 from sluice.api.standby import Promotion, PromotionMode, StandbyState
 from sluice.engine.restore.finishing import audit_restore_start
 from sluice.engine.restore.planning import apply_restore_policies
@@ -36,7 +37,9 @@ async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: Number
         apply_restore_policies(current, step.archive, list(record.topics)), primary.approvals if primary else 0
     )
     plan_hash, named = hash_promotion(spec, record), f"{cluster.name} -n {cluster.namespace}"
-    ruling = decide_approval(named, cluster.annotations, needed, plan_hash, None, RESTORE)
+    # A break-glass without a plan counts only for the first plan, which was the start of the standby.
+    first = ReplayApproval(plan_hash=record.id, needed=0)
+    ruling = decide_approval(named, cluster.annotations, needed, plan_hash, first, RESTORE)
     if ruling.waits is not None:
         return f"the {wanted.mode.lower()} is waiting: {ruling.waits}"
     approval, catalog = ruling.approval, step.repository.catalog
@@ -89,7 +92,9 @@ async def _audit_cancellation(current: RestorePass, request: PromotionRequest, m
     )
 
 
-async def take_over(step: StandbyPass, request: PromotionRequest, applied: NumberedPoint) -> None:
+async def take_over(
+    step: StandbyPass, request: PromotionRequest, newest: NumberedPoint, applied: NumberedPoint
+) -> None:
     """Make the last checks, and make this cluster the primary in the agreement.
 
     Everything that a person might have to fix comes before that write, while the primary can still open again.
@@ -99,7 +104,7 @@ async def take_over(step: StandbyPass, request: PromotionRequest, applied: Numbe
     if final is not None:
         await _require_all_records(step, final)
     await look_for_other_writers(step, await current.admin.describe_topics(list(record.topics)))
-    await follow_offsets(step, applied.point, final, is_last=True)
+    await follow_offsets(step, newest.point, applied.point, final, is_last=True)
     if step.record is not record:  # a topic was found to differ, so the next reconciliation decides again
         raise ChangedError(str(current.cluster.key))
     await require_unchanged(current.context, current.cluster)

@@ -21,6 +21,7 @@ from sluice.archive.root_keys import SecretRootKey
 from sluice.engine.restore.disks import check_room_left
 from sluice.engine.restore.finishing import audit_restore_start
 from sluice.engine.restore.planning import plan_restore
+from sluice.engine.restore.recommit_idle_positions import IdlePositionKeeper
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -35,6 +36,7 @@ from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.topics import follow_topics
 from sluice.engine.standby.workers import StandbyWorkers
 from sluice.journal import audit
+from sluice.journal.replay_positions import read_positions
 from sluice.journal.restore_record import RestoreRecord
 from sluice.journal.standby_record import StandbyRecords
 from sluice.plan.kafka_types import TopicPartition
@@ -45,7 +47,7 @@ from sluice.plan.standby import promotion
 from sluice.plan.standby import status as standby_status
 from sluice.plan.standby.handover import HandoverStage
 from sluice.plan.standby.open_access import warn_of_open_standby
-from sluice.plan.standby.progress import StandbyProgress, assess_progress
+from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
 from sluice.plan.standby.record import StandbyRecord, make_standby_id
 from sluice.plan.text import join_sentences
@@ -65,18 +67,25 @@ class Standbys:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._workers = StandbyWorkers(context)
+        self._idle_positions = IdlePositionKeeper()
         self._known: dict[Key, KnownStandby] = {}
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered of a cluster's standby."""
         self._known.pop(key, None)
         self._workers.forget(key)
+        self._idle_positions.forget(key)
 
-    def note_error(self, key: Key) -> RestoreStatus | None:
+    def count_partitions(self, key: Key) -> int:
+        """The number of a standby's partitions, or 0 for any other cluster."""
+        return len(known.record.fills) if (known := self._known.get(key)) else 0
+
+    def note_error(self, key: Key, error: Exception) -> RestoreStatus | None:
         """Have the record read again. Returns the standby's last status, which may not have been stored."""
         if (known := self._known.get(key)) is None:
             return None
-        known.is_current = False
+        if not isinstance(error, ArchiveError):  # an outage of the bucket says nothing about the record
+            known.is_current = False
         return known.status
 
     def is_known(self, current: RestorePass) -> bool:
@@ -132,19 +141,26 @@ class Standbys:
 
     async def advance(self, current: RestorePass) -> RestoreRecord | RestoreReport:
         """Follow the archive, and return the report. After a promotion, return the record of an ended restore."""
-        step = await StandbyPass.open(current, self._known[current.cluster.key])
+        known = self._known[current.cluster.key]
+        if self._idle_positions.is_due(current):  # first, because the bucket may be the reason why no worker runs
+            positions = await read_positions(current.admin, current.run_name)
+            shards = {place: fill.shard for place, fill in known.record.fills.items() if place in positions}
+            await self._idle_positions.renew(current, shards, positions, {})
+        step = await StandbyPass.open(current, known)
         if (ended := await self._finish_if_promoted(step)) is not None:
             return ended
         newest = await self._follow(step)
-        progress = assess_progress(step.record, step.list_wanted(newest), step.positions)
-        applied = await step.read_point_before(progress.commit) if progress.commit else None
-        if applied is not None and step.is_due("groups", _GROUPS_EVERY, progress.filling):
+        progress = step.assess(newest)
+        applied = await step.read_point_before(progress.commit)
+        if step.is_due("groups", _GROUPS_EVERY, progress.filling):
             with step.collect_problems():
-                await follow_offsets(step, applied.point)
+                await follow_offsets(step, newest.point, applied.point if applied else None)
                 step.note_done("groups", progress.filling)
-            progress = assess_progress(step.record, step.list_wanted(newest), step.positions)
+            progress = step.assess(newest)
+        is_same = progress.oldest_commit == progress.commit
+        oldest = applied if is_same else await step.read_point_before(progress.oldest_commit)
         before = current.cluster.status.restore.standby if current.cluster.status.restore else None
-        until = format_ms(applied.point.complete_ms) if applied else before.complete_until if before else None
+        until = format_ms(oldest.point.complete_ms) if oldest else before.complete_until if before else None
         blockers = _list_blockers(step, progress, until)
         decision = await _promote(step, newest, applied or newest, progress, blockers)
         return await self._finish_if_promoted(step) or _report(step, newest, progress, until, blockers, decision)
@@ -246,7 +262,7 @@ async def _promote(
     blockers: PromotionBlockers,
 ) -> PromotionDecision:
     """Take all steps of the promotion that are possible now, and return the decision at which it stops."""
-    spec = step.current.restore_from
+    spec, given_up = step.current.restore_from, promotion.list_given_up(step.record)
     while True:
         decision = promotion.decide_promotion(spec, step.record, step.handover, progress, blockers)
         approved = step.record.promotion
@@ -254,6 +270,8 @@ async def _promote(
             case PromotionAction.APPROVE if spec.promote is not None:
                 if (waits := await approve_promotion(step, spec.promote, newest)) is not None:
                     return decision._replace(message=waits)
+                if promotion.list_given_up(step.record) != given_up:  # the progress was judged for other topics
+                    return PromotionDecision(PromotionAction.WAIT, "the failover is starting")
             case PromotionAction.REQUEST if approved is not None:
                 await require_unchanged(step.current.context, step.current.cluster)
                 await step.agree(replace(step.handover, stage=HandoverStage.REQUESTED, request=approved.request))
@@ -262,7 +280,7 @@ async def _promote(
             case PromotionAction.CANCEL:
                 await cancel_promotion(step)
             case PromotionAction.TAKE_OVER if approved is not None:
-                await take_over(step, approved.request, applied)
+                await take_over(step, approved.request, newest, applied)
                 return decision
             case _:
                 return decision

@@ -23,6 +23,8 @@ from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, choose_t
 from sluice.plan.restore.missing_records_confirmation import list_allowed_objects
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.handover import Handover
+from sluice.plan.standby.progress import StandbyProgress, assess_progress
+from sluice.plan.standby.promotion import list_given_up
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.topics import list_wanted_topics
 
@@ -106,16 +108,22 @@ class StandbyPass:
         found = await read_positions(self.current.admin, self.current.run_name, require_stable=require_stable)
         self.positions = {place: position for place, position in found.items() if place in self.record.fills}
 
-    async def read_point_before(self, commit: int) -> NumberedPoint | None:
+    async def read_point_before(self, commit: int | None) -> NumberedPoint | None:
         """The newest restore point in or before this commit, unless it has expired."""
         catalog = self.repository.catalog
         first = catalog.amendments.expiry.first_commit
+        if commit is None or commit < first:
+            return None
         if catalog.head is None or commit > catalog.head.number:  # the workers look for commits more often
             await catalog.refresh()
-        if commit < first or (number := (await catalog.read_commit(commit)).point_commit) < first:
-            return None
-        point = (await catalog.read_commit(number)).point
-        return NumberedPoint(number, point) if point else None
+        found = catalog.head if catalog.head and catalog.head.number == commit else await catalog.read_commit(commit)
+        if found.point is None and found.point_commit >= first:
+            found = await catalog.read_commit(found.point_commit)
+        return NumberedPoint(found.number, found.point) if found.point else None
+
+    def assess(self, at: NumberedPoint) -> StandbyProgress:
+        """Compare the workers' positions with the topics of this restore point."""
+        return assess_progress(self.record, self.list_wanted(at), self.positions, list_given_up(self.record))
 
     def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:
         """The topics that the standby needs for this restore point, by name."""

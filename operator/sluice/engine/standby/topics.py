@@ -17,12 +17,11 @@ from sluice.archive.points import assess_topic
 from sluice.engine.restore.finishing import find_other_writers
 from sluice.engine.restore.planning import apply_restore_policies
 from sluice.engine.restore.step import JOURNAL, block_restore
-from sluice.engine.restore.worker_setup import require_room
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.standby.settings import apply_standby_settings
 from sluice.engine.standby.step import StandbyPass
-from sluice.engine.standby.workers import StandbyWorkers
+from sluice.engine.standby.workers import StandbyWorkers, require_fitting_assignment
 from sluice.engine.topic.replication_factor import brokers_for_new_topics
 from sluice.journal import audit
 from sluice.journal.replay_positions import reset_positions
@@ -33,7 +32,7 @@ from sluice.plan.internal_topic_settings import IN_SYNC, count_in_sync
 from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
 from sluice.plan.restore import targets
 from sluice.plan.standby.record import StandbyTopic
-from sluice.plan.standby.topics import add_fills, decide_removal, follow_settings, has_erased_key
+from sluice.plan.standby.topics import add_fills, decide_removal, find_erased_topics, follow_rejections, follow_settings
 from sluice.plan.text import name_items
 
 _MAP_REPLICAS: Final = 3
@@ -50,7 +49,7 @@ async def follow_topics(
         await step.read_positions(require_stable=True)
     found = await step.current.admin.describe_topics([OFFSET_MAP_TOPIC, *step.record.topics])
     await _ensure_map_topic(step, found.pop(OFFSET_MAP_TOPIC, None))
-    await _note_changes(step, wanted)
+    await _note_changes(step, newest, wanted)
     with step.collect_problems():
         await _remove_topics(step, newest, wanted, found)
     found = {name: topic for name, topic in found.items() if name in step.record.topics}
@@ -59,6 +58,11 @@ async def follow_topics(
     with step.collect_problems():
         found |= await _add_partitions(step, workers, newest, wanted)
     await apply_standby_settings(step, found)
+    if refused := sorted({place.topic for place, position in step.positions.items() if position.note.is_refused}):
+        step.problems.append(
+            f"the standby has rejected records of {name_items('topic', refused)}, and the workers are retrying. If this"
+            " continues, see their logs for Kafka's reason"
+        )
 
 
 async def look_for_other_writers(step: StandbyPass, found: Mapping[str, TopicDescription]) -> None:
@@ -93,13 +97,13 @@ async def _count_brokers(step: StandbyPass) -> int:
     return len(brokers_for_new_topics(current.cluster, description))
 
 
-async def _note_changes(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> None:
-    """Record the primary's settings, and which topics an Erasure has left alone while the archive still says so."""
-    erased, topics = step.repository.catalog.amendments.erased, []
+async def _note_changes(step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint]) -> None:
+    """Record the primary's settings, and the topics that have rejected records."""
+    topics = []
     for name, before in step.record.topics.items():
         is_same = name in wanted and wanted[name].topic_id == before.source_id
         topic = follow_settings(before, wanted[name]) if is_same else before
-        topics.append(topic if has_erased_key(topic, erased) else replace(topic, erasures=len(erased)))
+        topics.append(follow_rejections(topic, step.positions, newest.number))
     await step.save(step.record.with_topics(*topics))
 
 
@@ -107,8 +111,8 @@ async def _remove_topics(
     step: StandbyPass, newest: ArchiveCommit, wanted: Mapping[str, TopicAtPoint], found: Mapping[str, TopicDescription]
 ) -> None:
     catalog, reasons = step.repository.catalog, {}
+    erased = find_erased_topics(step.record, catalog.amendments.erased)
     for name, topic in step.record.topics.items():
-        erased = catalog.amendments.erased
         if (
             removal := decide_removal(topic, wanted.get(name), found.get(name), newest, step.positions, erased)
         ) is None:
@@ -141,11 +145,11 @@ async def _add_partitions(
     if not growing:
         return {}
     apply_restore_policies(current, step.archive, list(growing))
-    require_room(add_fills(record, growing.values(), wanted, newest).plan)
     if not (found := await _create_partitions(step, growing, {name: len(wanted[name].ends) for name in growing})):
         return {}
     ready = [replace(growing[name], target_id=growing[name].target_id or topic.id) for name, topic in found.items()]
     extended = add_fills(record, ready, wanted, newest)
+    require_fitting_assignment(extended)
     starts: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
     for place, fill in extended.fills.items():
         if place not in record.fills:

@@ -7,8 +7,9 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.objects import Key
-from sluice.engine.restore.step import RESTORE_WORKERS, RestorePass
+from sluice.engine.restore.step import RESTORE_WORKERS, RestorePass, block_restore
 from sluice.engine.restore.worker_setup import (
+    LARGEST_ASSIGNMENT,
     RESTORE_LIMITS,
     RestoreWorkers,
     allow_journal_writes,
@@ -27,6 +28,7 @@ from sluice.plan.restore.missing_records_confirmation import list_allowed_object
 from sluice.plan.restore.superseded import choose_compaction_limits
 from sluice.plan.restore.targets import BATCH_LIMIT
 from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.text import format_count
 from sluice.worker.assignment import ArchiveReading, Assignment, KafkaAccess, Slice, StandbyCopy, TopicRoute
 from sluice.worker.restore.options import RestoreOptions
 
@@ -37,6 +39,7 @@ _RESTART_AFTER: Final = timedelta(seconds=30)
 @dataclass(frozen=True)
 class _StandbyWork:
     record: StandbyRecord
+    access: KafkaAccess
     plan: WorkerPlan
     renew_at: datetime
 
@@ -61,6 +64,16 @@ def build_standby_assignment(
         bookmarks=tuple((fill.start,) for _, _, fill in fills),
         standby=StandbyCopy(record.timeline, record.map_topic_id, tuple(fill.commit for _, _, fill in fills)),
     )
+
+
+def require_fitting_assignment(record: StandbyRecord) -> None:
+    """Raise `UserError` if the workers' assignment wouldn't fit into a ConfigMap."""
+    sample = build_standby_assignment(record, "", "", KafkaAccess(()), dict.fromkeys(record.topics, 2**30))
+    if len(encode_assignment(sample)) > LARGEST_ASSIGNMENT:
+        raise block_restore(
+            f"{format_count(len(record.topics), 'topic')} with {format_count(len(record.fills), 'partition')} are too"
+            " many for a standby, so it doesn't add the new ones. Select fewer topics in the primary's Archive"
+        )
 
 
 class StandbyWorkers(RestoreWorkers):
@@ -118,6 +131,9 @@ class StandbyWorkers(RestoreWorkers):
         await allow_journal_writes(current)
         routes = await find_routes(self._context, workers, None)
         renew_at = await self._grant(current, workers, routes)
+        before = self._work.get(current.cluster.key)
+        if before is not None and before.record is record and before.access == routes.target:
+            return replace(before, renew_at=renew_at)  # with many partitions, an assignment takes a second to build
         if BATCH_LIMIT in step.known.lifted:
             limits = dict.fromkeys(record.topics, int(step.known.lifted[BATCH_LIMIT]))
         else:
@@ -127,4 +143,5 @@ class StandbyWorkers(RestoreWorkers):
             }
         name = f"{current.cluster.namespace}/{current.cluster.name}"
         text = encode_assignment(build_standby_assignment(record, name, current.run_name, routes.target, limits))
-        return _StandbyWork(record, WorkerPlan(text, record.parallelism, epoch_of_digest(sha256(text))), renew_at)
+        plan = WorkerPlan(text, record.parallelism, epoch_of_digest(sha256(text)))
+        return _StandbyWork(record, routes.target, plan, renew_at)

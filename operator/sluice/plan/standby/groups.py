@@ -12,18 +12,23 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.handover import FinalState
 from sluice.plan.standby.record import StandbyRecord
 
+ArchivedGroups = Mapping[str, Mapping[PartitionId, int]]
 OffsetsByGroup = Mapping[str, Mapping[TopicPartition, int]]
 
 
 class PrimaryOffsets(NamedTuple):
-    """The primary's offsets in the standby's filled partitions: the first offset of each, and those of the groups."""
+    """The primary's offsets in the standby's partitions: the first offset of each, and those of the groups.
+
+    ``untrimmed`` are the partitions from which the operator deletes nothing.
+    """
 
     starts: Mapping[TopicPartition, int]
     groups: OffsetsByGroup
+    untrimmed: Collection[TopicPartition]
 
     def list_by_partition(self) -> dict[TopicPartition, set[int]]:
         """All offsets that have to be translated."""
-        offsets = {place: {start} for place, start in self.starts.items()}
+        offsets = {place: set() if place in self.untrimmed else {start} for place, start in self.starts.items()}
         for committed in self.groups.values():
             for place, offset in committed.items():
                 offsets[place].add(offset)
@@ -38,28 +43,31 @@ class StandbyGroupChanges(NamedTuple):
 
 
 def choose_primary_offsets(
-    record: StandbyRecord, positions: Positions, point: RestorePoint, final: FinalState | None
+    record: StandbyRecord, positions: Positions, newest: RestorePoint, archived: ArchivedGroups, audit_topic: str
 ) -> PrimaryOffsets:
-    """The offsets of a restore point. A closed primary's ``final`` groups replace those of the point."""
+    """The first offsets of the ``newest`` restore point, and the ``archived`` groups, which may be older."""
     places, starts = {}, {}
-    for at_point in point.topics:
+    for at_point in newest.topics:
         topic = record.topics.get(at_point.name)
         if topic is None or topic.source_id != at_point.topic_id:
             continue
         for place, start in zip(topic.places, at_point.starts, strict=False):
-            if place in positions and (positions[place].note.commit or positions[place].note.outdated):
+            if place in positions:
                 places[PartitionId(topic.source_id, place.partition)], starts[place] = place, start
-    archived = point.groups if final is None else _list_final_groups(final)
     groups = {
         # A group whose offset the primary has deleted continues at the first record that is left.
         group: {places[at]: max(offset, starts[places[at]]) for at, offset in offsets.items() if at in places}
         for group, offsets in archived.items()
         if not group.startswith(WORKERS_GROUPS)
     }
-    return PrimaryOffsets(starts, {group: offsets for group, offsets in groups.items() if offsets})
+    # The audit log has the standby's own entries too, and Kafka deletes nothing on request from a compacted topic.
+    own = [topic for topic in record.topics.values() if topic.is_journal]
+    untrimmed = {place for topic in own if topic.name == audit_topic or topic.is_compacted for place in topic.places}
+    return PrimaryOffsets(starts, {group: offsets for group, offsets in groups.items() if offsets}, untrimmed)
 
 
-def _list_final_groups(final: FinalState) -> dict[str, dict[PartitionId, int]]:
+def list_final_groups(final: FinalState) -> ArchivedGroups:
+    """The groups of a closed primary, in the form that a restore point has."""
     return {
         group: {PartitionId(topic_id, number): at for topic_id, of in topics.items() for number, at in of.items()}
         for group, topics in final.groups.items()

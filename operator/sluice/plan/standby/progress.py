@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from sluice.plan.archive.commits import TopicAtPoint
@@ -20,6 +20,7 @@ class StandbyProgress:
 
     Attributes:
         commit: the last archive commit that all following partitions have applied; None if no partition follows yet.
+        oldest_commit: the same with the partitions that have stopped.
         filling: the topics that are missing, or that are being copied from their start.
         outdated: the topics that wait until the archive can fill them again, with the reasons.
         holes: ranges with offsets that the primary has, but that the workers couldn't get from the archive.
@@ -28,6 +29,7 @@ class StandbyProgress:
     """
 
     commit: int | None
+    oldest_commit: int | None
     filling: Sequence[str]
     outdated: Mapping[str, str]
     holes: Sequence[ArchiveHole]
@@ -44,7 +46,7 @@ class StandbyProgress:
         for name, reason in self.outdated.items():
             by_reason.setdefault(reason, []).append(name)
         return [
-            f"{name_items('topic', names)} may differ from the primary, because {reason}"
+            f"{name_items('topic', names)} may be missing records or differ from the primary, because {reason}"
             for reason, names in by_reason.items()
         ]
 
@@ -66,8 +68,13 @@ class StandbyProgress:
         return warnings
 
 
-def assess_progress(record: StandbyRecord, wanted: Mapping[str, TopicAtPoint], positions: Positions) -> StandbyProgress:
-    """Compare the standby's topics with the ``wanted`` ones of the newest restore point."""
+def assess_progress(
+    record: StandbyRecord, wanted: Mapping[str, TopicAtPoint], positions: Positions, given_up: Collection[str] = ()
+) -> StandbyProgress:
+    """Compare the standby's topics with the ``wanted`` ones of the newest restore point.
+
+    A failover doesn't wait for the topics that the user has ``given_up``, so these count as outdated.
+    """
     filling = set(wanted.keys() - record.topics.keys())
     commits, outdated, holes, gaps = list[int](), dict[str, str](), list[ArchiveHole](), list[ArchiveHole]()
     for name, topic in sorted(record.topics.items()):
@@ -81,13 +88,17 @@ def assess_progress(record: StandbyRecord, wanted: Mapping[str, TopicAtPoint], p
             note = positions[place].note if place in positions else None
             if note is None or not (note.commit or note.outdated):
                 filling.add(name)
-            elif not note.outdated:
+            elif not note.outdated and name not in given_up:
                 commits.append(note.commit)
             if note is not None and note.missing is not None:
                 hole = ArchiveHole(name, topic.source_id, place.partition, *note.missing)
                 (holes if hole.end > starts.get(place.partition, 0) else gaps).append(hole)
     mixed = sorted(name for name, topic in record.topics.items() if topic.has_other_records)
-    return StandbyProgress(min(commits, default=None), sorted(filling), outdated, holes, gaps, mixed)
+    outdated |= {name: "the failover didn't wait for all records" for name in sorted(given_up) if name in wanted}
+    oldest = min((position.note.commit for position in positions.values() if position.note.commit), default=None)
+    return StandbyProgress(
+        min(commits, default=None), oldest, sorted(filling.difference(given_up)), outdated, holes, gaps, mixed
+    )
 
 
 def name_standby_holes(record: StandbyRecord, holes: Sequence[ArchiveHole]) -> str:

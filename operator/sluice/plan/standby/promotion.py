@@ -22,6 +22,9 @@ from sluice.plan.times import describe_duration
 
 _LONGEST_DELAY: Final = timedelta(minutes=2)
 """Nobody can write while the standby catches up with a closed primary, so it has to be close behind at the start."""
+_HOW_TO_HURRY: Final = (
+    f'To fail over with an incomplete topic instead, add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing'
+)
 _HOW_TO_CANCEL: Final = "To cancel the switchover and reopen the primary, remove spec.restoreFrom.promote"
 
 
@@ -77,9 +80,15 @@ def find_wanted_promotion(spec: RestoreFrom | None, record: StandbyRecord) -> Pr
 
 
 def list_left_behind(spec: RestoreFrom) -> tuple[str, ...]:
-    """The unarchived topics that may remain on the primary."""
+    """The topics that may remain on the primary: unarchived ones in a switchover, and unfilled ones in a failover."""
     entries = sorted(set(spec.allow_missing or ()))
     return tuple(entry.removeprefix(LEFT_BEHIND) for entry in entries if entry.startswith(LEFT_BEHIND))
+
+
+def list_given_up(record: StandbyRecord) -> tuple[str, ...]:
+    """The topics that an approved failover doesn't wait for."""
+    request = record.promotion.request if record.promotion else None
+    return request.left_behind if request and request.mode is PromotionMode.FAILOVER else ()
 
 
 def hash_promotion(spec: RestoreFrom, record: StandbyRecord) -> str:
@@ -166,7 +175,9 @@ def decide_promotion(
         # The groups' offsets come from the last applied commit, which has to know every partition.
         commit = max([approved.commit, *(fill.commit for fill in record.fills.values())])
         # In a disaster, a problem matters only if it keeps records from arriving.
-        return _decide_takeover("failover", progress, commit, () if progress.has_reached(commit) else blockers.problems)
+        reasons = () if progress.has_reached(commit) else blockers.problems
+        action, message = _decide_takeover("failover", progress, commit, reasons)
+        return PromotionDecision(action, f"{message}. {_HOW_TO_HURRY}" if progress.filling else message)
     if not is_approved and (approved is not None or is_own_request(handover, record)):
         return PromotionDecision(PromotionAction.CANCEL)
     if wanted is None:

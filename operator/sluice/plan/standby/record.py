@@ -30,9 +30,10 @@ class StandbyTopic:
 
     Attributes:
         config: the settings that it gets at the promotion.
-        erasures: the number of the archive's erased keys that it is known not to contain.
+        erasures: the number of erased keys that the archive listed when its fill started.
         outdated: the reason why it has to be filled again, if only the operator has noticed that reason.
         has_other_records: a client of the standby has written to it.
+        uncompacted_until: the archive commit up to which it has to accept records without a key, or 0.
     """
 
     name: str
@@ -45,6 +46,7 @@ class StandbyTopic:
     fills: tuple[PartitionFill, ...] = ()
     outdated: str = ""
     has_other_records: bool = False
+    uncompacted_until: int = 0
 
     @property
     def places(self) -> list[TopicPartition]:

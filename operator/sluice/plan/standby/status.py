@@ -97,11 +97,15 @@ def warn_of_other_topics(point: RestorePoint) -> list[str]:
 
 
 def report_standby_end(
-    status: RestoreStatus, mode: PromotionMode | None, warnings: Sequence[str], now: datetime, *, is_whole: bool = False
+    status: RestoreStatus,
+    mode: PromotionMode | None,
+    warnings: Sequence[str],
+    now: datetime,
+    incomplete: Sequence[str] = (),
 ) -> RestoreStatus:
     """The result of a promotion or, without a ``mode``, of a standby that was abandoned."""
     if mode is PromotionMode.SWITCHOVER:
-        which = "all records" if is_whole else "all records that spec.restoreFrom.allowMissing doesn't list"
+        which = "all records that spec.restoreFrom.allowMissing doesn't list" if incomplete else "all records"
         message = (
             f"the switchover succeeded. This cluster is the primary and has {which}, and each consumer group continues"
             " where it committed"
@@ -112,6 +116,8 @@ def report_standby_end(
             f" {status.point_time} may be missing, transactions of that time may be incomplete, and consumer groups"
             " repeat the records that they processed after that time"
         )
+        if incomplete:
+            message += f". In {name_items('topic', incomplete)}, earlier records may be missing too"
     else:
         message = (
             "the standby was abandoned, so this cluster is now an independent copy that may be missing records. Sluice"
@@ -135,6 +141,7 @@ def describe_previous_primary(loss: LossReport | None, *, was_closed: bool) -> P
     else:
         why = "Sluice can't close it with ACLs" if loss else "its operator hasn't confirmed that it is closed"
         message = f"the previous primary may still accept writes, because {why}. Make sure that no client uses it"
+        message += ". When it is gone for good, remove spec.restoreFrom to end this warning"
     if loss is None:
         return PreviousPrimary(state=state, message=message)
     if offsets := sum(span.end - span.start for span in loss.stranded):

@@ -54,8 +54,10 @@ def list_standby_settings(topic: StandbyTopic, lifted: Mapping[str, str], replic
     """
     restored = topic.as_restored()
     settings = targets.list_final_settings(restored, replicas)
+    if restored.had_tiered_storage:
+        settings = targets.TIERED | settings
     settings |= targets.list_running_settings(restored, lifted, replicas)
-    if topic.is_compacted and not topic.is_journal:
+    if topic.is_compacted and not topic.is_journal and not topic.uncompacted_until:
         settings[CLEANUP_POLICY] = "compact,delete"  # without "delete", Kafka rejects requests to delete records
     return settings
 
@@ -69,11 +71,25 @@ def follow_settings(topic: StandbyTopic, wanted: TopicAtPoint) -> StandbyTopic:
     return changed
 
 
-def has_erased_key(topic: StandbyTopic, erased: Sequence[ErasedKey]) -> bool:
-    """Whether the topic may contain a key that was erased. An old entry no longer lists its topics."""
-    return not topic.is_journal and any(
-        not key.ends or any(place.topic_id == topic.source_id for place in key.ends) for key in erased[topic.erasures :]
-    )
+def follow_rejections(topic: StandbyTopic, positions: Positions, newest: int) -> StandbyTopic:
+    """Suspend compaction while a topic catches up with records that it has rejected.
+
+    A compacted topic rejects records without a key, but the primary may have some from before it was compacted.
+    """
+    notes = [positions[place].note for place in topic.places if place in positions]
+    if topic.is_compacted and any(note.is_refused for note in notes):
+        return replace(topic, uncompacted_until=topic.uncompacted_until or newest)
+    has_caught_up = topic.uncompacted_until and all(note.commit >= topic.uncompacted_until for note in notes)
+    return replace(topic, uncompacted_until=0) if has_caught_up else topic
+
+
+def find_erased_topics(record: StandbyRecord, erased: Sequence[ErasedKey]) -> set[str]:
+    """The topics that may contain a key that was erased after their fill had started.
+
+    An entry stops listing its topics once the primary has deleted its offsets, and the standby deletes those too.
+    """
+    last = {place.topic_id: number for number, key in enumerate(erased) for place in key.ends}
+    return {name for name, topic in record.topics.items() if last.get(topic.source_id, -1) >= topic.erasures}
 
 
 def explain_outdated(topic: StandbyTopic, positions: Positions) -> str:
@@ -88,14 +104,14 @@ def decide_removal(
     found: TopicDescription | None,
     newest: ArchiveCommit,
     positions: Positions,
-    erased: Sequence[ErasedKey],
+    erased: Collection[str],
 ) -> TopicRemoval | None:
     """Compare a topic with the ``wanted`` one of the restore point in ``newest``, and the one ``found`` in Kafka."""
     if wanted is None and not _is_still_archived(topic, newest):
         return TopicRemoval("it was deleted on the primary, or is no longer archived", True)
     if wanted is not None and wanted.topic_id != topic.source_id:
         return TopicRemoval("it was deleted and created again on the primary", True)
-    if has_erased_key(topic, erased):
+    if topic.name in erased:
         return TopicRemoval("a key was erased", True)
     if found is None or found.id != topic.target_id:
         return TopicRemoval("it was deleted on the standby", True)

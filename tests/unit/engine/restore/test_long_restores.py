@@ -238,7 +238,7 @@ def test_ten_thousand_partitions_with_five_groups_each_fit_into_the_workers_plan
 async def test_workers_restore_by_a_compressed_plan_and_keep_it(world):
     await archive_kafka(world)
     lost = await lose_everything(world)
-    with patch.object(worker_setup, "_LARGEST_ASSIGNMENT", 0), patch("sluice.engine.restore.planning.require_room"):
+    with patch.object(worker_setup, "LARGEST_ASSIGNMENT", 0), patch("sluice.engine.restore.planning.require_room"):
         await advance(world, 2, workers=False)
         (job,) = world.kubernetes.peek_all("Job")
         await advance(world, 5, workers=False)

@@ -6,10 +6,16 @@ from contextlib import suppress
 
 import pytest
 
+from sluice.engine.standby.workers import build_standby_assignment
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.archive.amendments import ErasedKey, NewTimeline
 from sluice.plan.archive.commits import PartitionId
+from sluice.plan.restore.targets import NEEDED
 from sluice.plan.standby.handover import PrimaryReport
+from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
+from sluice.plan.standby.topics import list_standby_settings
+from sluice.worker.assignment import Assignment, KafkaAccess
+from sluice.worker.compressed_assignment import compress_assignment
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
     advance,
@@ -265,3 +271,53 @@ async def test_removing_restore_from_leaves_an_independent_copy(world, has_bucke
     assert world.kafka.topics["orders"].config == primary.topics["orders"].config
     assert not world.find_keys("Job")
     assert not has_bucket or not (await read_handover(world)).standbys
+
+
+@story
+async def test_a_compacted_topic_gets_the_records_without_a_key_from_before_its_compaction(world):
+    primary = await start_standby(world)
+    primary.produce("orders", 2, b"without a key")
+    primary.set_config("orders", {"cleanup.policy": "compact"})
+    await follow(world)
+    await follow(world)
+    check_copy(world)
+    assert world.kafka.topics["orders"].config["cleanup.policy"] == "compact,delete"
+
+
+@story
+async def test_a_week_without_workers_or_bucket_costs_no_topic(world):
+    await start_standby(world)
+    world.bucket().unreachable = True
+    for _ in range(4):
+        await pass_time(world, 3 * 86_400)
+        world.kafka.expire_offsets()
+        await advance(world, 1, workers=False)
+    world.bucket().unreachable = False
+    await follow(world)
+    check_copy(world)
+    assert world.deleted_topics == []
+
+
+@story
+async def test_it_frees_disk_space_while_its_workers_are_stopped(world):
+    primary = await start_standby(world)
+    primary.delete_records("orders", 0, 8)
+    await archive_primary(world)
+    await pass_time(world, 30)
+    await advance(world, 1, workers=False)
+    assert read_records(world.kafka) == read_records(primary)
+
+
+def test_a_tiered_topic_leaves_the_disks_although_the_standby_has_no_retention():
+    topic = StandbyTopic("orders", "a", "b", 1, {"remote.storage.enable": "true"}, erasures=0, is_journal=False)
+    assert (
+        list_standby_settings(topic, NEEDED, 1).items() >= {"retention.ms": "-1", "local.retention.ms": "1000"}.items()
+    )
+
+
+def test_a_compressed_assignment_keeps_the_commits_of_the_fills():
+    topic = StandbyTopic("orders", "a", "b", 1, {}, 0, is_journal=False, fills=(PartitionFill(3, 9, 1234567, 0),))
+    record = StandbyRecord("main", "id", 1, "east", "west", 1, "", None, "map").with_topics(topic)
+    assignment = build_standby_assignment(record, "west", "run", KafkaAccess(()), {"orders": 1000})
+    compressed = compress_assignment(assignment.to_json())
+    assert ('"standby"' in compressed, Assignment.from_json(compressed)) == (False, assignment)

@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from sluice.manifests.names import OFFSET_MAP_TOPIC
-from sluice.plan.approval import APPROVED_BY, REQUESTED_BY
+from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY
 from sluice.plan.standby.handover import HandoverStage, LossReport, PrimaryReport, StrandedOffsets
 from tests.unit.engine.archive.archives import open_bucket
 from tests.unit.engine.restore.restores import (
@@ -219,3 +219,25 @@ async def test_a_group_with_members_stops_the_switchover_while_it_can_be_cancell
     world.kafka.leave("billing")
     await advance(world)
     check_restored(world, primary)
+
+
+@story
+async def test_the_break_glass_that_started_a_standby_does_not_promote_it(world):
+    glass = json.dumps({"user": "ann", "reason": "hurry", "at": "2026-11-24T00:00:00Z"})
+    await start_standby(world, replayPolicy={"approvals": 1}, annotations={GLASS_BROKEN_BY: glass})
+    promote(world, "Failover")
+    assert (await advance(world, 2))["phase"] == "AwaitingApproval"
+
+
+@story
+async def test_a_failover_waits_for_a_fill_unless_the_topic_is_given_up(world):
+    await start_standby(world)
+    world.primary.create_topic("huge", 1)
+    world.primary.produce("huge", 0, b"one")
+    await archive_primary(world)
+    await run_workers(world)
+    promote(world, "Failover")
+    assert 'add "topics/<name>"' in (await advance(world, 2, workers=False))["message"]
+    change_restore_from(world, allowMissing=["topics/huge"])
+    assert "In topic huge, earlier records may be missing too" in (await advance(world, workers=False))["message"]
+    assert (await read_handover(world)).copied[find_topic_id(world.primary, "huge")] == {0: 0}
