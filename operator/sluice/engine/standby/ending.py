@@ -35,13 +35,14 @@ async def finish_promotion(
     await step.read_positions(require_stable=True)
     positions, is_failover = step.positions, request.mode is PromotionMode.FAILOVER
     progress = step.assess(applied)
+    differing = tuple(sorted({*progress.outdated, *(hole.topic for hole in progress.holes)}))
     if step.handover.copied is None:
         copied = {
             topic.source_id: {place.partition: positions[place].offset for place in topic.places if place in positions}
             for topic in record.topics.values()
         }
         commit = progress.oldest_commit or applied.commit
-        await step.agree(replace(step.handover, copied=copied, copied_commit=commit))
+        await step.agree(replace(step.handover, copied=copied, copied_commit=commit, incomplete=differing))
     plan = await _add_other_ids(step.plan_at(applied), catalog)
     if is_failover:  # the ledger may list replays whose records were lost
         plan = replace(plan, held_back_ms=applied.point.complete_ms)
@@ -64,7 +65,7 @@ async def finish_promotion(
         )
     final = _make_final_record(record, plan, status, positions, request.requested_by)
     warnings += await _open_topics(current, final, positions)
-    incomplete = sorted({*progress.outdated, *(hole.topic for hole in progress.holes), *request.left_behind})
+    incomplete = sorted({*differing, *request.left_behind})
     result = standby_status.report_standby_end(status, request.mode, warnings, current.context.clock(), incomplete)
     return await _audit(current, final, result)
 
@@ -78,6 +79,11 @@ async def abandon_standby(current: RestorePass, workers: StandbyWorkers, record:
     plan = replace(record.plan, point_ms=current.context.archives.read_clock_ms())
     final = _make_final_record(record, plan, status, positions, "")
     warnings = [*assess_progress(record, {}, positions).list_warnings(), *await _open_topics(current, final, positions)]
+    if record.promotion is not None:
+        warnings.append(
+            "Sluice couldn't cancel the promotion in the archive's bucket, so the primary may remain closed. Check the"
+            " status of the primary's Archive"
+        )
     return await _audit(
         current, final, standby_status.report_standby_end(status, None, warnings, current.context.clock())
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
 from typing import Final
@@ -23,6 +23,7 @@ from sluice.plan.standby.groups import (
 )
 from sluice.plan.standby.handover import FinalState
 from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.topics import TRUNCATED, find_truncated_topics
 from sluice.plan.times import format_ms
 
 _TRIM_MAP_EVERY: Final = timedelta(hours=1)
@@ -47,9 +48,11 @@ async def follow_offsets(
     archived = list_final_groups(final) if final else applied.groups if applied else {}
     offsets = choose_primary_offsets(step.record, step.positions, newest, archived, audit.TOPIC)
     translated = await _translate(step, offsets)
-    firsts = await admin.earliest_offsets(list(offsets.starts)) if offsets.starts else {}
+    places = [place for place in offsets.starts if place not in step.leaderless]
+    firsts, ends = (await admin.earliest_offsets(places), await admin.latest_offsets(places)) if places else ({}, {})
     starts = {at: translated[at].get(start, 0) for at, start in offsets.starts.items() if at not in offsets.untrimmed}
-    raised = {place: start for place, start in starts.items() if start > firsts[place]}
+    await _mark_outdated(step, find_truncated_topics(step.record, step.positions, starts, firsts, ends), TRUNCATED)
+    raised = {place: start for place, start in starts.items() if start > firsts.get(place, start)}
     await _delete_records(step, raised)
     if not is_last and step.is_due("map", _TRIM_MAP_EVERY):
         await _trim_map(step, offsets)
@@ -91,8 +94,13 @@ async def _translate(step: StandbyPass, offsets: PrimaryOffsets) -> dict[TopicPa
     translated = {place: found.get(mapped[place], {}) for place in wanted}
     unmapped = {place.topic for place in wanted if not asked[mapped[place]] <= translated[place].keys()}
     unmapped -= {place.topic for place in offsets.untrimmed}  # a group that was rewound there only repeats more
-    await step.save(record.with_topics(*(replace(record.topics[name], outdated=_UNMAPPED) for name in unmapped)))
+    await _mark_outdated(step, unmapped, _UNMAPPED)
     return translated
+
+
+async def _mark_outdated(step: StandbyPass, names: Iterable[str], why: str) -> None:
+    topics = [step.record.topics[name] for name in names]
+    await step.save(step.record.with_topics(*(replace(topic, outdated=topic.outdated or why) for topic in topics)))
 
 
 async def _delete_records(step: StandbyPass, before: Mapping[TopicPartition, int]) -> None:

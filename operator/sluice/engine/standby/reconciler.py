@@ -55,6 +55,8 @@ from sluice.plan.times import format_ms
 
 logger = logging.getLogger(__name__)
 
+_BUCKET_PATIENCE_MS: Final = 300_000
+"""Only the bucket can reopen a closed primary, but a standby must remain usable if the bucket is lost."""
 _GROUPS_EVERY: Final = timedelta(seconds=30)
 _UNFINISHED_EVERY: Final = timedelta(minutes=1)
 _REVOCATIONS_EVERY: Final = timedelta(hours=1)
@@ -177,7 +179,8 @@ class Standbys:
             others = {id_: name for id_, name in step.handover.standbys.items() if id_ != current.kafka_id}
             await step.agree(replace(step.handover, standbys=others))
         except (ArchiveError, UserError, WaitingError) as error:
-            if known.record.promotion is not None:  # only the bucket knows whether the primary has closed for it
+            approved, now_ms = known.record.promotion, self._context.archives.read_clock_ms()
+            if approved is not None and now_ms - approved.request.time_ms < _BUCKET_PATIENCE_MS:
                 raise
             logger.warning("%s: can't remove the standby from its archive's list: %s", current.cluster.key, error)
         return await abandon_standby(current, self._workers, known.record)
@@ -263,8 +266,9 @@ async def _promote(
 ) -> PromotionDecision:
     """Take all steps of the promotion that are possible now, and return the decision at which it stops."""
     spec, given_up = step.current.restore_from, promotion.list_given_up(step.record)
+    now_ms = step.current.context.archives.read_clock_ms()
     while True:
-        decision = promotion.decide_promotion(spec, step.record, step.handover, progress, blockers)
+        decision = promotion.decide_promotion(spec, step.record, step.handover, progress, blockers, now_ms)
         approved = step.record.promotion
         match decision.action:
             case PromotionAction.APPROVE if spec.promote is not None:
@@ -274,7 +278,8 @@ async def _promote(
                     return PromotionDecision(PromotionAction.WAIT, "the failover is starting")
             case PromotionAction.REQUEST if approved is not None:
                 await require_unchanged(step.current.context, step.current.cluster)
-                await step.agree(replace(step.handover, stage=HandoverStage.REQUESTED, request=approved.request))
+                request = replace(approved.request, time_ms=now_ms)
+                await step.agree(replace(step.handover, stage=HandoverStage.REQUESTED, request=request))
             case PromotionAction.WITHDRAW:
                 await step.agree(replace(step.handover, stage=HandoverStage.OPEN, request=None))
             case PromotionAction.CANCEL:

@@ -15,8 +15,8 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.restore.targets import warn_of_settings
 from sluice.plan.standby.topics import list_standby_settings
-from sluice.plan.text import join_some
 
 _EVERY: Final = timedelta(minutes=5)
 """The primary's changes are applied immediately. This interval is for changes that somebody makes on the standby."""
@@ -61,7 +61,7 @@ async def apply_standby_settings(step: StandbyPass, found: Mapping[str, TopicDes
         raise_first_error(await admin.alter_topic_configs({name: of for name, of in accepted.items() if of}))
         if configs.keys() == found.keys():  # a broker may not know a new topic yet
             step.note_done("settings", topics)
-    listed = join_some(sorted(f"{key}={value}" for key, value in refused))
-    step.known.warnings["settings"] = (
-        [f"this Kafka cluster rejects the primary's topic settings {listed}"] if refused else []
+    replicas = {name: topic.replication_factor for name, topic in found.items()}
+    step.known.warnings["settings"] = warn_of_settings(
+        [topics[name].as_restored() for name in sorted(found)], replicas, refused
     )

@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from sluice.api.objects import Archive
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestoreStatus
+from sluice.api.standby import PromotionMode
 from sluice.archive.errors import NameTakenError
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
@@ -19,12 +20,13 @@ from sluice.journal.replay_positions import read_positions
 from sluice.journal.standby_record import StandbyRecords
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.archive.commits import TopicAtPoint
+from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, choose_topics
 from sluice.plan.restore.missing_records_confirmation import list_allowed_objects
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.progress import StandbyProgress, assess_progress
-from sluice.plan.standby.promotion import list_given_up
+from sluice.plan.standby.promotion import find_wanted_promotion, list_given_up
 from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.topics import list_wanted_topics
 
@@ -70,6 +72,8 @@ class StandbyPass:
     handover: Handover
     positions: Positions = field(default_factory=dict)
     problems: list[str] = field(default_factory=list)
+    leaderless: set[TopicPartition] = field(default_factory=set)
+    """The steps leave these partitions out, so that they don't prevent a failover."""
 
     @classmethod
     async def open(cls, current: RestorePass, known: KnownStandby) -> StandbyPass:
@@ -89,6 +93,12 @@ class StandbyPass:
     def record(self) -> StandbyRecord:
         """The standby's record."""
         return self.known.record
+
+    @property
+    def is_failing_over(self) -> bool:
+        """Whether the spec requests a failover, so that time matters more than a perfect copy."""
+        wanted = find_wanted_promotion(self.current.cluster.spec.restore_from, self.record)
+        return wanted is not None and wanted.mode is PromotionMode.FAILOVER
 
     async def save(self, record: StandbyRecord) -> None:
         """Store the record, if it has changed."""
@@ -116,7 +126,8 @@ class StandbyPass:
             return None
         if catalog.head is None or commit > catalog.head.number:  # the workers look for commits more often
             await catalog.refresh()
-        found = catalog.head if catalog.head and catalog.head.number == commit else await catalog.read_commit(commit)
+        # The workers may have read a commit that was damaged afterwards, and that the catalog leaves out.
+        found = catalog.head if catalog.head and catalog.head.number <= commit else await catalog.read_commit(commit)
         if found.point is None and found.point_commit >= first:
             found = await catalog.read_commit(found.point_commit)
         return NumberedPoint(found.number, found.point) if found.point else None

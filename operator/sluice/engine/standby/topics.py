@@ -33,7 +33,7 @@ from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
 from sluice.plan.restore import targets
 from sluice.plan.standby.record import StandbyTopic
 from sluice.plan.standby.topics import add_fills, decide_removal, find_erased_topics, follow_rejections, follow_settings
-from sluice.plan.text import name_items
+from sluice.plan.text import describe_partitions, name_items
 
 _MAP_REPLICAS: Final = 3
 _WRITERS_EVERY: Final = timedelta(minutes=10)
@@ -53,6 +53,13 @@ async def follow_topics(
     with step.collect_problems():
         await _remove_topics(step, newest, wanted, found)
     found = {name: topic for name, topic in found.items() if name in step.record.topics}
+    step.leaderless = {
+        TopicPartition(n, p.id) for n, topic in found.items() for p in topic.partitions if p.leader is None
+    }
+    if step.leaderless:
+        step.problems.append(
+            f"the standby has no leader for {describe_partitions(sorted(step.leaderless))}. Check its brokers"
+        )
     if step.is_due("writers", _WRITERS_EVERY):
         await look_for_other_writers(step, found)
     with step.collect_problems():
@@ -67,7 +74,9 @@ async def follow_topics(
 
 async def look_for_other_writers(step: StandbyPass, found: Mapping[str, TopicDescription]) -> None:
     """Mark the topics to which a client has written. Only a person may delete them, as no archive has the records."""
-    names = {place.topic for place in await find_other_writers(step.current, found, step.positions)}
+    offline = {place.topic for place in step.leaderless}
+    led = {name: topic for name, topic in found.items() if name not in offline}
+    names = {place.topic for place in await find_other_writers(step.current, led, step.positions)}
     await step.save(step.record.with_topics(*(replace(step.record.topics[n], has_other_records=True) for n in names)))
     step.note_done("writers")
 
@@ -119,7 +128,7 @@ async def _remove_topics(
             continue
         if not removal.is_urgent:
             archived = await assess_topic(catalog, newest.number, wanted[name])
-            if archived.missing or archived.damaged or topic.has_other_records:
+            if archived.missing or archived.damaged or topic.has_other_records or step.is_failing_over:
                 continue
         reasons[name] = removal.reason
     # The audit log also has the standby's own entries. It is copied again instead, and its readers drop duplicates.
@@ -175,11 +184,13 @@ async def _create_partitions(
             f"{name_items('topic', sorted(unfit), 'exist')} on the standby with other records or more partitions than"
             " on the primary. Stop the standby's clients, and delete each such topic on the standby"
         )
+    # While a broker restarts, a new topic would get too few replicas for good.
+    may_shrink = step.current.is_ready or step.is_failing_over
     settings = tuple(step.known.lifted.items())  # the other settings follow before a worker starts
     if new := [
         NewTopic(name, counts[name], targets.count_replicas(topic.as_restored(), brokers), settings)
         for name, topic in topics.items()
-        if name not in found
+        if name not in found and (may_shrink or topic.replicas <= brokers)
     ]:
         _collect_refusals(step, await admin.create_topics(new))
     if more := {n: counts[n] for n, topic in found.items() if n not in unfit and len(topic.partitions) < counts[n]}:

@@ -83,7 +83,7 @@ def translate_primary_groups(
     that record, because a consumer would apply ``auto.offset.reset`` to such an offset, and might jump to the end.
     """
     return {
-        group: {place: max(translated[place].get(offset, 0), firsts[place]) for place, offset in offsets.items()}
+        group: {place: max(translated[place].get(offset, 0), firsts.get(place, 0)) for place, offset in offsets.items()}
         for group, offsets in groups.items()
     }
 

@@ -119,6 +119,7 @@ class Handover:
         point_commit: in `PROMOTED`, the commit with the last restore point that the standby had applied.
         copied: in `PROMOTED`, the offsets up to which the standby has the records, once its workers have stopped.
         copied_commit: the last archive commit that all of these partitions have applied.
+        incomplete: the topics in which the standby may also be missing records below these offsets.
         loss: the previous primary's response to ``copied``.
         denied: the Deny ACLs that the primary's operator may have created. It lists each before it creates it, and
             until it has deleted it, so that it never deletes another's ACL and never leaves its own behind.
@@ -135,6 +136,7 @@ class Handover:
     point_commit: int = 0
     copied: OffsetsByTopic | None = None
     copied_commit: int = 0
+    incomplete: tuple[str, ...] = ()
     loss: LossReport | None = None
     denied: tuple[AclBinding, ...] = ()
 

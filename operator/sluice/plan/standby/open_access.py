@@ -22,6 +22,6 @@ def warn_of_open_standby(cluster: Cluster) -> list[str]:
     return [
         (
             f"clients may be able to write to this standby, because {explain_ignored_acls(cluster) or why}. Keep all"
-            " clients away until the promotion, because a client's records in a copied topic block a switchover"
+            " clients away until the promotion, because their records would mix with the copied ones"
         )
     ]

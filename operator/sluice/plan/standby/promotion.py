@@ -22,6 +22,8 @@ from sluice.plan.times import describe_duration
 
 _LONGEST_DELAY: Final = timedelta(minutes=2)
 """Nobody can write while the standby catches up with a closed primary, so it has to be close behind at the start."""
+_RENEW_REQUEST_MS: Final = 120_000
+"""The primary doesn't close for an old request, because its standby may be gone."""
 _HOW_TO_HURRY: Final = (
     f'To fail over with an incomplete topic instead, add "{LEFT_BEHIND}<name>" to spec.restoreFrom.allowMissing'
 )
@@ -163,7 +165,12 @@ def describe_filling(progress: StandbyProgress) -> str:
 
 
 def decide_promotion(
-    spec: RestoreFrom, record: StandbyRecord, handover: Handover, progress: StandbyProgress, blockers: PromotionBlockers
+    spec: RestoreFrom,
+    record: StandbyRecord,
+    handover: Handover,
+    progress: StandbyProgress,
+    blockers: PromotionBlockers,
+    now_ms: int,
 ) -> PromotionDecision:
     """The next step for a standby whose agreement isn't `HandoverStage.PROMOTED`."""
     wanted, approved = find_wanted_promotion(spec, record), record.promotion
@@ -195,7 +202,7 @@ def decide_promotion(
         if (refusal := _explain_refusal(wanted, handover, blockers)) is not None:
             is_requested = stage is HandoverStage.REQUESTED
             return PromotionDecision(PromotionAction.WITHDRAW if is_requested else PromotionAction.BLOCK, refusal)
-        if stage is HandoverStage.OPEN:
+        if handover.request is None or now_ms - handover.request.time_ms >= _RENEW_REQUEST_MS:
             return PromotionDecision(PromotionAction.REQUEST if is_approved else PromotionAction.APPROVE)
     if stage is HandoverStage.CLOSED and handover.final is not None:
         reasons = [*blockers.problems, *blockers.differences]

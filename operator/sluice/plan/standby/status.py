@@ -120,8 +120,8 @@ def report_standby_end(
             message += f". In {name_items('topic', incomplete)}, earlier records may be missing too"
     else:
         message = (
-            "the standby was abandoned, so this cluster is now an independent copy that may be missing records. Sluice"
-            " hasn't closed the primary"
+            "the standby was abandoned, so this cluster is now an independent copy that may be missing records. It"
+            " hasn't replaced the primary, so make sure that clients use only one of the two clusters"
         )
     result = {
         "phase": RestorePhase.COMPLETED if mode else RestorePhase.ABANDONED,

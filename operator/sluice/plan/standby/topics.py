@@ -14,12 +14,14 @@ from typing import Final, NamedTuple
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.archive.amendments import ErasedKey
 from sluice.plan.archive.commits import ArchiveCommit, PartitionId, TopicAtPoint
-from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restore import targets
 from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
 
+TRUNCATED: Final = "the standby has lost records that it had copied"
 _OUTDATED: Final = {
+    "Truncated": TRUNCATED,
     "Replaced": "the primary has lost records in an unclean leader election",
     "Compacted": "the archive may have missed tombstones",
     "Expired": "records expired from the archive before the standby had copied them",
@@ -81,6 +83,19 @@ def follow_rejections(topic: StandbyTopic, positions: Positions, newest: int) ->
         return replace(topic, uncompacted_until=topic.uncompacted_until or newest)
     has_caught_up = topic.uncompacted_until and all(note.commit >= topic.uncompacted_until for note in notes)
     return replace(topic, uncompacted_until=0) if has_caught_up else topic
+
+
+def find_truncated_topics(
+    record: StandbyRecord,
+    positions: Positions,
+    starts: Mapping[TopicPartition, int],
+    firsts: Mapping[TopicPartition, int],
+    ends: Mapping[TopicPartition, int],
+) -> set[str]:
+    """The topics whose logs, from ``firsts`` to ``ends``, don't reach from ``starts`` to the last copied record."""
+    short = {at.topic for at, end in ends.items() if positions[at].bookmarks and end < positions[at].bookmarks[-1]}
+    late = {at.topic for at, start in starts.items() if firsts.get(at, 0) > start}
+    return short | {name for name in late if not record.topics[name].is_compacted}  # compaction may raise the start
 
 
 def find_erased_topics(record: StandbyRecord, erased: Sequence[ErasedKey]) -> set[str]:

@@ -98,6 +98,8 @@ def delete_positions(world):
     [
         (create_again, "it was deleted and created again on the primary"),
         (elect_unclean, "the primary has lost records in an unclean leader election"),
+        (lambda world: world.kafka.topics["orders"].partitions[0].elect_unclean(0), "the standby has lost records"),
+        (lambda world: world.kafka.delete_records("orders", 0, 2), "the standby has lost records"),
         (delete_positions, "the workers' committed offsets were deleted or have expired"),
         (lambda world: world.kafka.delete_topic("orders"), "it was deleted on the standby"),
         (lambda world: world.kafka.add_partitions("orders", 5), "somebody has added partitions on the standby"),
@@ -267,7 +269,7 @@ async def test_removing_restore_from_leaves_an_independent_copy(world, has_bucke
     world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
     assert (await advance(world))["phase"] == "Abandoned"
     check_copy(world)
-    assert "hasn't closed the primary" in read_restore(world)["message"]
+    assert "hasn't replaced the primary" in read_restore(world)["message"]
     assert world.kafka.topics["orders"].config == primary.topics["orders"].config
     assert not world.find_keys("Job")
     assert not has_bucket or not (await read_handover(world)).standbys

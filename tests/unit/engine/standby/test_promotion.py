@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import pytest
 
+from sluice.archive.chain import commit_name
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY
 from sluice.plan.standby.handover import HandoverStage, LossReport, PrimaryReport, StrandedOffsets
@@ -241,3 +242,50 @@ async def test_a_failover_waits_for_a_fill_unless_the_topic_is_given_up(world):
     change_restore_from(world, allowMissing=["topics/huge"])
     assert "In topic huge, earlier records may be missing too" in (await advance(world, workers=False))["message"]
     assert (await read_handover(world)).copied[find_topic_id(world.primary, "huge")] == {0: 0}
+
+
+@story
+async def test_a_partition_without_a_leader_blocks_a_switchover_but_no_failover(world):
+    world.kafka.create_topic("scratch", 3, replicas=1)
+    await start_standby(world)
+    world.kafka.stop_broker(world.kafka.topics["scratch"].partitions[2].leader)
+    await advance(world, 1, workers=False)
+    assert read_standby(world)["switchoverBlockers"][0].startswith("the standby has no leader for scratch-2")
+    promote(world, "Failover")
+    assert (await advance(world, workers=False))["phase"] == "Completed"
+
+
+@story
+async def test_a_failover_keeps_a_topic_that_the_dying_primary_has_cut(world):
+    primary = await start_standby(world)
+    before = read_records(primary)
+    primary.topics["orders"].partitions[1].elect_unclean(0)
+    primary.produce("orders", 1, b"other")
+    await archive_primary(world)
+    promote(world, "Failover")
+    assert "In topic orders, earlier records may be missing too" in (await advance(world))["message"]
+    assert (read_records(world.kafka), (await read_handover(world)).incomplete) == (before, ("orders",))
+
+
+@story
+async def test_a_standby_can_be_abandoned_if_the_bucket_is_lost_during_a_switchover(world):
+    await reach_closed_primary(world)
+    world.bucket().unreachable = True
+    world.merge(CLUSTER, {"spec": {"restoreFrom": None}})
+    assert (await advance(world, 1, workers=False))["phase"] == "Running"
+    await pass_time(world, 300)
+    assert "the primary may remain closed" in (await advance(world, 1, workers=False))["warnings"][-1]
+
+
+@story
+async def test_a_failover_can_skip_a_last_commit_that_is_damaged(world):
+    await start_standby(world)
+    await archive_primary(world)
+    await run_workers(world)
+    name = commit_name((await open_bucket(world)).catalog.head.number)
+    world.bucket().lose(name)
+    world.bucket().overwrite(name, b"junk")
+    promote(world, "Failover")
+    assert (await advance(world, 1, workers=False))["missing"] == [name]
+    change_restore_from(world, allowMissing=[name])
+    assert (await advance(world))["phase"] == "Completed"
