@@ -258,7 +258,9 @@ class ErasureArchives:
     def _id(self) -> str:
         return cast("ErasurePlan", self.erasure.status.plan).hash
 
-    async def _list_related(self, repository: ArchiveRepository, handover: Handover, kafka_id: str) -> list[Copy]:
+    async def _list_related(
+        self, repository: ArchiveRepository, handover: Handover, kafka_id: str | None
+    ) -> list[Copy]:
         """The standbys, if the archive hides the key from them, and the clusters that a promotion has left behind."""
         archive_id = repository.identity.archive_id
         is_hidden = any(entry.archive_id == archive_id for entry in list_hidden(self.erasure.status))
@@ -353,7 +355,7 @@ class ErasureArchives:
         return list(known.values())
 
 
-async def _read_handover(repository: ArchiveRepository, kafka_id: str) -> Handover:
+async def _read_handover(repository: ArchiveRepository, kafka_id: str | None) -> Handover:
     """The agreement with the standbys of the last archive generation of this Kafka cluster."""
     own = [timeline.number for timeline in repository.catalog.amendments.timelines if timeline.kafka_id == kafka_id]
     return await repository.handovers.read(own[-1]) if own else Handover()
