@@ -124,7 +124,7 @@ class PartitionCopy(Outbox):
     """The source's last note, which is committed with the position. ``reported_note`` is the one that was."""
     reported_note: RestoreNote = NO_NOTE
     map_offsets: Callable[[Sequence[int], int], None] | None = None
-    """Receives the source offsets of each written batch, and the target offset of its first record."""
+    """Receives the source offsets of each written batch, and its offset in the target, before ``in_target`` moves."""
 
     @property
     def end(self) -> int:
@@ -194,10 +194,10 @@ class PartitionCopy(Outbox):
         return batch
 
     def note_written(self, batch: OutputBatch, offset: int) -> None:
-        if self.bookmarks:
-            self.in_target = note_written(self.bookmarks, self.in_target, batch.first_offset, offset, batch.records)
         if self.map_offsets is not None:
             self.map_offsets(batch.offsets, offset)
+        if self.bookmarks:
+            self.in_target = note_written(self.bookmarks, self.in_target, batch.first_offset, offset, batch.records)
 
     def is_early(self, rhythm: Rhythm | None, now: float) -> bool:
         if rhythm is None:

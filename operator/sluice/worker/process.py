@@ -93,7 +93,7 @@ class Worker:
                 raise BadPlanError("the plan belongs to a standby, so the worker needs --archive")
             from sluice.worker.standby.session import StandbySession
 
-            self._open_standby = partial(StandbySession, assignment, shard, restored, {})
+            self._open_standby = partial(StandbySession, assignment, shard, restored, {}, set())
         elif assignment.archive is not None and assignment.archive.commits:
             if restored is None:
                 raise BadPlanError("the plan belongs to a restore, so the worker needs --archive")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
@@ -19,7 +19,7 @@ from sluice.worker.assignment import Assignment
 from sluice.worker.copy_loop import Session
 from sluice.worker.errors import BadPlanError, GaveUpError
 from sluice.worker.pace.rate import RateLimit
-from sluice.worker.partition import BatchDestination, Outbox
+from sluice.worker.partition import BatchDestination, Outbox, PartitionCopy
 from sluice.worker.restore.mounted_archive import MountedArchive
 from sluice.worker.selection.selected_batches import OutputBatch
 from sluice.worker.sink import BatchSink
@@ -57,17 +57,22 @@ class StandbySession(Session):
         shard: int,
         archive: MountedArchive,
         refusals: dict[TopicPartition, float],
+        truncated: set[TopicPartition],
         sink: BatchSink,
         rate: RateLimit,
         on_progress: Callable[[], None],
     ) -> None:
-        """A worker's sessions share ``refusals``, the times at which partitions last rejected records."""
+        """A worker's sessions share ``refusals``, the times at which partitions last rejected records.
+
+        They also share the ``truncated`` partitions, whose targets have lost records. If the transaction that finds
+        this out is aborted, its records take the lost offsets, so the next session couldn't find it out again.
+        """
         standby, reading, slices = assignment.standby, assignment.archive, assignment.slices
         if standby is None or reading is None or not len(slices) == len(standby.commits) == len(assignment.bookmarks):
             raise BadPlanError("a standby's plan needs an archive, and a commit and a bookmark for each partition")
         source = StandbySource(assignment, reading, shard, archive, standby.timeline, self._note_fetched)
         super().__init__(assignment, shard, source, sink, rate, on_progress)
-        self._refusals, self._encoder = refusals, OffsetMapEncoder()
+        self._refusals, self._truncated, self._encoder = refusals, truncated, OffsetMapEncoder()
         self._mapped: dict[TopicPartition, MappedPartition] = {}
         for part, commit in zip(slices, standby.commits, strict=True):
             if part.shard == shard:
@@ -93,8 +98,20 @@ class StandbySession(Session):
         for p in self.partitions:
             mapped = self._mapped[p.committed_as]
             self._encoder.add_partition(mapped, p.position, p.in_target[-1] if p.in_target else 0)
-            p.map_offsets = partial(self._encoder.add_batch, mapped)
+            p.map_offsets = partial(self._map_batch, p)
+            if p.committed_as in self._truncated:
+                self._source.note_truncation(p)
         return [*self.partitions, self._map]
+
+    def _map_batch(self, p: PartitionCopy, offsets: Sequence[int], target: int) -> None:
+        if p.committed_as in self._truncated:
+            return
+        if p.in_target and target < p.in_target[-1]:
+            self._truncated.add(p.committed_as)
+            self._source.note_truncation(p)
+            p.bookmarks = ()  # a position, like the map, can only store target offsets that ascend
+        else:
+            self._encoder.add_batch(self._mapped[p.committed_as], offsets, target)
 
     def _has_new_note(self) -> bool:
         self._source.deliver_notes()
@@ -117,7 +134,8 @@ class StandbySession(Session):
 
     async def _end_transaction(self, positions: Mapping[TopicPartition, Position]) -> None:
         for place, position in positions.items():
-            self._encoder.advance(self._mapped[place], position.offset)
+            if place not in self._truncated:
+                self._encoder.advance(self._mapped[place], position.offset)
         while self._encoder.waiting_runs:
             await self._sink.drain(self._check)  # a record refers to the offset of an earlier one
             record = Record(0, int(time.time() * 1000), content_of(None, self._encoder.take_record()))

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 
 RETRY_SECONDS: Final = 30.0
 """The pause of a partition after a damaged object, and of a topic after it has rejected records."""
+_TRUNCATED: Final = "Truncated"
 _POLL_SECONDS: Final = 0.5
 _SEARCH_SECONDS: Final = 60.0
 """Interval between full searches for the newest commit. Polling for the next number doesn't get past a lost commit."""
@@ -114,6 +115,13 @@ class StandbySource(RestoreSource):
                 copy.note = notes.popleft()[1]
             if not notes:
                 del self._undelivered[place]
+
+    def note_truncation(self, copy: PartitionCopy) -> None:
+        """Start no more walks for a partition whose target has lost records. That is true at every position."""
+        place = PartitionId(copy.route.source_id, copy.source.partition)
+        self._undelivered.pop(place, None)
+        self._notes[place] = self._notes[place]._replace(outdated=_TRUNCATED)
+        copy.note = copy.note._replace(outdated=_TRUNCATED)
 
     def _add_note(self, place: PartitionId, note: RestoreNote) -> None:
         self._notes[place] = note

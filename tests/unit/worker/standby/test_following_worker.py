@@ -174,6 +174,31 @@ async def test_a_partition_whose_history_has_changed_stops_until_it_is_filled_ag
     assert sites.copied() == list(range(sites.primary.topics["orders"].partitions[0].end))
 
 
+@pytest.mark.parametrize("aborts", [0, 1])
+@with_sites
+async def test_a_partition_that_has_lost_records_in_the_standby_stops_and_the_others_stay_exact(sites, aborts):
+    failures = [ConnectionResetError] * aborts
+
+    def lose_commit(call):
+        if call.api == "EndTxn" and failures:
+            raise failures.pop()
+
+    await fill_three_records(sites)
+    sites.standby.topics["orders"].partitions[0].elect_unclean(0)
+    sites.standby.before_request = lose_commit
+    for _ in range(2):
+        sites.write("vwxyz")
+        sites.write(partition=1)
+        await sites.archive()
+        async with sites.following():
+            await wait_until(lambda: sites.note(partition=1).commit == sites.head)
+        assert sites.note().outdated == "Truncated"
+
+    assert not failures
+    assert all(offset < 8 for offset in sites.copied())
+    assert not await sites.check_translations({("orders", 1): range(8)})
+
+
 @pytest.mark.parametrize("is_filled", [True, False])
 @with_sites
 async def test_a_topic_is_outdated_if_a_commit_that_it_needs_has_expired(sites, is_filled):

@@ -26,7 +26,8 @@ class RestoreNote(NamedTuple):
         damage: the offsets before which the partition has stopped.
         commit: on a standby, the archive commit through which the partition is copied; 0 while it is being filled.
         missing: on a standby, the range from the first skipped offset to the end of the last skipped offsets.
-        outdated: the `GapCause` for which a standby's partition has stopped until its topic is filled again.
+        outdated: the `GapCause` for which a standby's partition has stopped until its topic is filled again, or
+            "Truncated" if the standby's own partition has lost records.
         is_refused: the standby's topic has rejected records since ``commit`` last advanced, as a compacted topic does
             with records that have no key. The worker keeps trying.
     """
