@@ -17,7 +17,7 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import names
-from sluice.plan.cluster.keys.ca_handover import BrokerKeys, Handover, Signer, plan_ca_handover, recover_signer
+from sluice.plan.cluster.keys.ca_handover import BrokerKeys, CaHandover, Signer, plan_ca_handover, recover_signer
 from sluice.plan.cluster.keys.rotations import KeyPolicy
 from sluice.plan.times import format_time
 
@@ -52,7 +52,7 @@ class ListenersAuthority:
         facts = pki.inspect_certificate(self.issuer.pair, self.issuer.pair.cert_pem)
         self.signing = self.issuer.pair if facts is not None else None
         self.trusted = self.chains = ""
-        self._step = Handover(Signer(None))
+        self._step = CaHandover(Signer(None))
         self._left_out: list[str] = []
 
     async def hand_over(

@@ -51,7 +51,7 @@ class Signer:
 
 
 @dataclass(frozen=True)
-class Handover:
+class CaHandover:
     """One step of a CA handover: the state to store, the time from which the new CA signs, and a status message."""
 
     signer: Signer
@@ -74,7 +74,7 @@ def plan_ca_handover(
     overlap: timedelta,
     last_moment: datetime,
     now: datetime,
-) -> Handover:
+) -> CaHandover:
     """The next step in replacing the CA that signs brokers' certificates.
 
     Args:
@@ -92,18 +92,18 @@ def plan_ca_handover(
     announced_at = present.announced_at if present.announced == wanted else None
     if announced_at is None and unaware:
         waiting = replace(present, announced=None, announced_at=None)
-        return Handover(waiting, under_way=f"waiting for {name_items('Secret', unaware)} to receive the new CA")
+        return CaHandover(waiting, under_way=f"waiting for {name_items('Secret', unaware)} to receive the new CA")
     waiting = replace(present, announced=wanted, announced_at=announced_at or now)
     signs_at = min((announced_at or now) + overlap, last_moment)
     if now < signs_at:
-        return Handover(
+        return CaHandover(
             waiting,
             signs_at,
             f"the new CA starts signing certificates at {format_time(signs_at)}. Clients must reload ca.crt before "
             "then",
         )
     if behind := [broker.name for broker in brokers if not broker.loaded or wanted not in broker.trusts]:
-        return Handover(
+        return CaHandover(
             waiting,
             signs_at,
             f"the new CA starts signing certificates as soon as {name_items('broker', behind, 'trust')} it",
@@ -111,12 +111,12 @@ def plan_ca_handover(
     return _finish(wanted, signing.former, brokers)
 
 
-def _finish(authority: str, former: frozenset[str], brokers: Sequence[BrokerKeys]) -> Handover:
+def _finish(authority: str, former: frozenset[str], brokers: Sequence[BrokerKeys]) -> CaHandover:
     behind = [broker.name for broker in brokers if not broker.loaded or broker.issuer != authority]
     if not former or not behind:
-        return Handover(Signer(authority))
+        return CaHandover(Signer(authority))
     waits = (
         f"the previous CA will be removed as soon as {name_items('broker', behind, 'present')} a certificate from "
         "the new CA"
     )
-    return Handover(Signer(authority, former), under_way=waits)
+    return CaHandover(Signer(authority, former), under_way=waits)
