@@ -12,6 +12,7 @@ from typing import Final
 from pydantic import TypeAdapter
 
 from sluice.archive.chain import find_last_link
+from sluice.archive.errors import DamagedArchiveError
 from sluice.archive.sealing import SealedObjects, parsing
 from sluice.archive.store import ObjectStore
 from sluice.plan.standby.handover import Handover
@@ -44,9 +45,16 @@ class HandoverChains:
         if number == 0:
             return self._remember(timeline, Handover())
         name, objects = handover_name(timeline, number), await self._open_objects()
-        document = objects.open(name, await objects.require(name))
-        with parsing(name):
-            return self._remember(timeline, _HANDOVER.validate_python(document["handover"]))
+        try:
+            document = objects.open(name, await objects.require(name))
+            with parsing(name):
+                return self._remember(timeline, _HANDOVER.validate_python(document["handover"]))
+        except DamagedArchiveError as error:
+            raise DamagedArchiveError(
+                f"{error}. If you have no copy, and no standby is being promoted or has been promoted, delete all"
+                " versions of the object, and restart the operators of the primary and the standby",
+                name,
+            ) from error
 
     async def write(self, timeline: int, handover: Handover) -> Handover:
         """Store a changed copy of the version that was read, and return it as `read` would, with the next number.

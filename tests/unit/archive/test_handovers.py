@@ -44,7 +44,7 @@ async def test_a_damaged_version_is_never_replaced_by_an_earlier_one(sides):
     east, _ = sides
     await east.handovers.write(1, Handover())
     await east.store.create(handover_name(1, 2), b"garbage")
-    with pytest.raises(DamagedArchiveError):
+    with pytest.raises(DamagedArchiveError, match="delete all versions of the object"):
         await east.handovers.read(1)
 
 

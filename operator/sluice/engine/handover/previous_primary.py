@@ -62,15 +62,16 @@ async def keep_closed(agreement: PrimaryAgreement, updates: LossUpdates) -> None
     if unstable and known is None and not why_open:
         await agreement.show(describe_unstable(unstable))
         return
-    replaced = {} if known else await _find_replaced(agreement, topics)
-    loss = LossReport(not why_open, find_stranded(logs, copied, replaced, known.stranded if known else ()))
+    replaced, is_compared = ({}, known.is_compared) if known else await _find_replaced(agreement, topics)
+    loss = LossReport(not why_open, find_stranded(logs, copied, replaced, known.stranded if known else ()), is_compared)
     if known is None:
         await _record_loss(agreement, loss, state)
     elif loss != known and updates.take_turn(scan.context.clock()):
         await agreement.write(replace(agreement.handover, loss=loss))
+    stranded = {each.topic for each in loss.stranded}
     if not why_open:
-        await agreement.deny(choose_lasting_acls(topics, loss.stranded))
-    compacted = await _list_compacted(admin, {each.topic for each in loss.stranded})
+        await agreement.deny(choose_lasting_acls(topics, stranded.union(agreement.handover.incomplete)))
+    compacted = await _list_compacted(admin, stranded)
     await agreement.show(state, replace(agreement.handover, loss=loss), compacted)
 
 
@@ -84,15 +85,18 @@ async def _record_loss(agreement: PrimaryAgreement, loss: LossReport, state: str
         with suppress(KafkaRefusedError):  # only a super user can write to a closed cluster
             await scan.context.audit.write(scan.archive, scan.cluster, scan.admin, [entry])
     await agreement.write(counted)
-    agreement.publish(entry, "Warning" if loss.stranded or not loss.is_closed else "Normal")
+    agreement.publish(entry, "Warning" if loss.stranded or counted.incomplete or not loss.is_closed else "Normal")
 
 
-async def _find_replaced(agreement: PrimaryAgreement, topics: Topics) -> dict[PartitionId, int]:
-    """Find the offsets from which logs differ from the standby's copy, as after a power cut or an unclean election."""
+async def _find_replaced(agreement: PrimaryAgreement, topics: Topics) -> tuple[dict[PartitionId, int], bool]:
+    """Find the offsets from which logs differ from the standby's copy, as after a power cut or an unclean election.
+
+    Also returns whether the logs could be compared. A switchover has already done that.
+    """
     catalog, last = agreement.scan.repository.catalog, agreement.handover.copied_commit
     await catalog.refresh()
     if catalog.head is None or last < catalog.first_commit:
-        return {}
+        return {}, agreement.handover.final is not None
     replaced: dict[PartitionId, int] = {}
     async with aclosing(catalog.commits(last + 1, catalog.head.number)) as commits:
         async for commit in commits:
@@ -108,12 +112,15 @@ async def _find_replaced(agreement: PrimaryAgreement, topics: Topics) -> dict[Pa
         for place, position in (await catalog.read_commit(last)).positions.items()
         if place.topic_id in names and position.epoch != UNKNOWN and agreement.handover.final is None
     }
-    with suppress(KafkaRefusedError):  # Sluice may not read the topics
-        for led, there in (await agreement.scan.admin.find_diverging(ends)).items() if ends else ():
-            if there.offset < ends[led].offset:
-                place = PartitionId(topics[led.topic].id, led.partition)
-                replaced[place] = min(there.offset, replaced.get(place, there.offset))
-    return replaced
+    try:
+        diverging = await agreement.scan.admin.find_diverging(ends) if ends else {}
+    except KafkaRefusedError:  # Sluice may not read the topics
+        return replaced, False
+    for led, there in diverging.items():
+        if there.offset < ends[led].offset:
+            place = PartitionId(topics[led.topic].id, led.partition)
+            replaced[place] = min(there.offset, replaced.get(place, there.offset))
+    return replaced, True
 
 
 async def _list_compacted(admin: KafkaAdmin, names: Collection[str]) -> list[str]:

@@ -24,7 +24,14 @@ from sluice.plan.standby.handover import Handover, PrimaryReport
 from sluice.plan.text import name_items
 from sluice.plan.user.acl_lockout import SETTING
 
-_DEFAULTS: Final = (*sorted(RETENTION_KEYS), "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms")
+_DEFAULTS: Final = (
+    *sorted(RETENTION_KEYS),
+    "delete.retention.ms",
+    "min.compaction.lag.ms",
+    "max.compaction.lag.ms",
+    "message.timestamp.type",
+    "max.message.bytes",
+)
 
 
 async def build_primary_report(scan: ArchiveScan, handover: Handover, topics: Topics) -> PrimaryReport:

@@ -16,7 +16,7 @@ from sluice.kafka.errors import NO_ACLS, KafkaRefusedError
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.archive.writer_full_copy_decisions import select_recorded_acls
 from sluice.plan.handover import closing
-from sluice.plan.handover.acceptance import SWITCHING, explain_refused_switchover
+from sluice.plan.handover.acceptance import SWITCHING, explain_refused_switchover, explain_stale_request
 from sluice.plan.handover.closing import DENY_READ, DENY_WRITE, Standstill
 from sluice.plan.hold.deny_acls import EVERYBODY
 from sluice.plan.standby.handover import FinalState, HandoverStage, PromotionRequest
@@ -39,7 +39,11 @@ async def report_or_accept(agreement: PrimaryAgreement) -> None:
     report = await build_primary_report(scan, handover, topics)
     if (request := handover.request) is None:
         await agreement.write(replace(handover, primary=report))
-    elif refusal := explain_refused_switchover(report, request) or await _explain_long_closure(scan, topics):
+    elif refusal := (
+        explain_stale_request(request, scan.context.archives.read_clock_ms())
+        or explain_refused_switchover(report, request)
+        or await _explain_long_closure(scan, topics)
+    ):
         await agreement.write(replace(handover, primary=replace(report, waits_for=refusal)))
     else:
         entry = agreement.describe_fact(

@@ -13,7 +13,7 @@ from sluice.plan.text import format_count, name_items
 
 SWITCHING: Final = (HandoverStage.CLOSING, HandoverStage.CLOSED)
 """The stages in which the primary rejects writes, but may still be reopened."""
-_ERASING: Final = (ErasurePhase.COMPACTING, ErasurePhase.VALUES_ERASED)
+_REQUEST_LIFETIME_MS: Final = 600_000
 
 
 def read_stage(archive: Body) -> str | None:
@@ -33,12 +33,24 @@ def list_unfinished_work(bodies: Iterable[Body], *, is_closing: bool) -> list[st
         if key.kind == "ReplayJob" and phase in (ReplayPhase.RUNNING, ReplayPhase.SUSPENDED):
             found.add(f"{key} hasn't finished on the primary: wait for it, or cancel it")
         elif key.kind == "Erasure" and (
-            status.get("formerSettings") or phase in _ERASING or (phase == ErasurePhase.SEARCHING and not is_closing)
+            status.get("formerSettings")
+            or phase == ErasurePhase.COMPACTING
+            or (phase == ErasurePhase.SEARCHING and not is_closing)
         ):
             found.add(f"{key} hasn't finished on the primary: wait for it")
         elif key.kind == "Archive" and read_stage(body) in (*SWITCHING, HandoverStage.PROMOTED):
             found.add(f"the primary is already closed for a standby of {key}")
     return sorted(found)
+
+
+def explain_stale_request(request: PromotionRequest, now_ms: int) -> str:
+    """A standby renews its waiting request. The primary must not be closed for a standby that no longer exists."""
+    if now_ms - request.time_ms <= _REQUEST_LIFETIME_MS:
+        return ""
+    return (
+        "the standby hasn't renewed its request for ten minutes: check that its operator is running, and that the"
+        " clocks of both operators are correct"
+    )
 
 
 def explain_refused_switchover(report: PrimaryReport, request: PromotionRequest) -> str:

@@ -41,7 +41,7 @@ def _describe_stage(handover: Handover, detail: str) -> list[str]:
         return [f"this cluster is the primary of {format_count(len(handover.standbys), 'standby')}", detail]
     if handover.stage is HandoverStage.PROMOTED:
         replaced = f"{request.cluster} has replaced this cluster as the primary, in a {request.mode.lower()}"
-        return [replaced, detail, _describe_loss(handover.loss) if handover.loss else ""]
+        return [replaced, detail, *(_describe_loss(handover.loss, handover.incomplete) if handover.loss else ())]
     state = {
         HandoverStage.REQUESTED: f"the switchover to {request.cluster} can't start yet",
         HandoverStage.CLOSING: f"this cluster is closing for the switchover to {request.cluster}",
@@ -50,9 +50,23 @@ def _describe_stage(handover: Handover, detail: str) -> list[str]:
     return [state, detail, f"to cancel the switchover, annotate the Archive with {CANCEL_SWITCHOVER}={request.id}"]
 
 
-def _describe_loss(loss: LossReport) -> str:
-    if not loss.stranded:
-        return "the new primary has all of this cluster's records"
+def _describe_loss(loss: LossReport, incomplete: Sequence[str]) -> list[str]:
+    sentences = [_describe_stranded(loss)] if loss.stranded else []
+    if incomplete:
+        sentences.append(
+            f"the new primary's copy of {name_items('topic', incomplete)} is incomplete at earlier offsets, which the"
+            " warnings in its status.restore describe. Those records remain readable here"
+        )
+    if not loss.is_compared:
+        sentences.append(
+            "Sluice couldn't check whether this cluster has lost records and reused their offsets, because the"
+            " standby's last archive commit has expired or Sluice may not read the topics. Records at such offsets"
+            " aren't counted as stranded"
+        )
+    return sentences or ["the new primary has all of this cluster's records"]
+
+
+def _describe_stranded(loss: LossReport) -> str:
     offsets, topics = sum(each.end - each.start for each in loss.stranded), {each.topic for each in loss.stranded}
     return (
         f"the new primary is missing {format_count(offsets, 'offset')} of {name_items('topic', sorted(topics))}, which"

@@ -33,9 +33,8 @@ def find_stranded(
     return tuple(sorted(found.values()))
 
 
-def choose_lasting_acls(topics: Iterable[str], stranded: Collection[StrandedOffsets]) -> set[AclBinding]:
-    """The ACLs that keep a previous primary closed. Topics with stranded records remain readable, for their replay."""
-    if not stranded:
+def choose_lasting_acls(topics: Iterable[str], readable: Collection[str]) -> set[AclBinding]:
+    """The ACLs that keep a previous primary closed. Topics whose records may be replayed remain ``readable``."""
+    if not readable:
         return {DENY_WRITE, DENY_READ}
-    readable = {each.topic for each in stranded}
     return {DENY_WRITE, *(DENY_READ._replace(name=name) for name in topics if name not in readable)}

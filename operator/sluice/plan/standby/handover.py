@@ -99,10 +99,14 @@ class StrandedOffsets(NamedTuple):
 
 @dataclass(frozen=True)
 class LossReport:
-    """The previous primary after the promotion. Unless it ``is_closed`` by ACLs, ``stranded`` may still grow."""
+    """The previous primary after the promotion. Unless it ``is_closed`` by ACLs, ``stranded`` may still grow.
+
+    Unless it ``is_compared``, the logs may also contain other records than the standby at offsets that were copied.
+    """
 
     is_closed: bool
     stranded: tuple[StrandedOffsets, ...] = ()
+    is_compared: bool = True
 
 
 @dataclass(frozen=True)

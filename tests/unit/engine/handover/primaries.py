@@ -81,6 +81,7 @@ async def change_handover(world, **fields):
 
 
 async def request_switchover(world, **fields):
+    fields.setdefault("time_ms", world.context.archives.read_clock_ms())
     await change_handover(world, stage=HandoverStage.REQUESTED, request=replace(REQUEST, **fields))
 
 

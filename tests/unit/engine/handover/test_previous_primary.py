@@ -129,6 +129,24 @@ async def test_offsets_that_were_written_again_are_stranded(world, writer_notice
 
 
 @story
+@pytest.mark.parametrize(
+    ("fields", "words", "allowed"),
+    [
+        ({"incomplete": ("orders",)}, "topic orders is incomplete", {"Read"}),
+        ({"copied_commit": 0}, "couldn't check", set()),
+    ],
+)
+async def test_it_does_not_claim_a_complete_copy_without_proof(world, fields, words, allowed):
+    async with followed_primary(world):
+        await promote(world)
+        await change_handover(world, **fields)
+    await run_for(world, 2)
+    assert words in read_message(world)
+    assert "has all" not in read_message(world)
+    assert list_allowed(world) == allowed
+
+
+@story
 async def test_a_super_users_write_after_a_switchover_is_reported(world):
     async with followed_primary(world):
         await close(world)

@@ -10,6 +10,7 @@ from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.archive.errors import NameTakenError
 from sluice.archive.handovers import HandoverChains
 from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.handover.acceptance import list_unfinished_work
 from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.standby.handover import HandoverStage, LossReport
 from tests.unit.engine.archive.archives import open_bucket
@@ -17,6 +18,7 @@ from tests.unit.engine.handover.primaries import (
     ARCHIVE,
     REQUEST,
     cancel,
+    change_handover,
     check_final_state,
     close,
     followed_primary,
@@ -50,6 +52,7 @@ async def test_the_report_is_only_stored_when_it_changes(world):
         first = await read_handover(world)
         assert (first.primary.blockers, first.primary.stop_clients_because) == ((), "")
         assert first.primary.defaults["cleanup.policy"] == "delete"
+        assert first.primary.defaults["message.timestamp.type"] == "CreateTime"
         assert "share group jobs" in first.primary.warnings[0]
         world.kafka.produce("orders", 0, b"more")
         world.kafka.create_topic("new", 1)
@@ -179,6 +182,15 @@ async def test_a_request_waits_for_approvals_and_unarchived_topics(world):
         assert "topic logs contains records" in waits_for
         assert list_allowed(world) == OPEN
         await close(world, approvers=("bob", "eve"), left_behind=("logs",))
+
+
+@story
+async def test_a_request_that_is_not_renewed_closes_nothing(world):
+    async with followed_primary(world):
+        await request_switchover(world, time_ms=world.context.archives.read_clock_ms() - 601_000)
+        assert "hasn't renewed" in (await run_until(world, HandoverStage.REQUESTED, 1)).primary.waits_for
+        await request_switchover(world)
+        await run_until(world, HandoverStage.CLOSING, 1)
 
 
 @story
@@ -328,3 +340,26 @@ async def test_the_operator_can_die_before_any_write(world, cancels):
             if world.lives is not None:
                 break
         assert lives > 10
+
+
+@pytest.mark.parametrize(
+    ("phase", "blocks", "cancels"),
+    [
+        ("Searching", True, False),
+        ("Compacting", True, True),
+        ("ValuesErased", False, False),
+        ("Expiring", False, False),
+    ],
+)
+def test_only_an_erasure_that_still_changes_its_topic_prevents_a_switchover(phase, blocks, cancels):
+    erasure = {"kind": "Erasure", "metadata": {"namespace": "ns", "name": "ann"}, "status": {"phase": phase}}
+    assert [bool(list_unfinished_work([erasure], is_closing=each)) for each in (False, True)] == [blocks, cancels]
+
+
+@story
+async def test_acls_are_not_trusted_with_iam(world):
+    await world.settle(world.put_archive())
+    await change_handover(world, standbys={"west-id": "kafka/west"})
+    world.log_in_by_iam()
+    await run_for(world, 1)
+    assert "IAM" in (await read_handover(world)).primary.stop_clients_because
