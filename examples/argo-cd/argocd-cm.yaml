@@ -21,6 +21,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_ConsumerGroup: |
@@ -37,6 +38,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_DeletedTopic: |
@@ -53,6 +55,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_Erasure: |
@@ -69,6 +72,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_MessagingCluster: |
@@ -85,6 +89,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_ReplayJob: |
@@ -101,6 +106,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_RetentionHold: |
@@ -117,6 +123,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_Topic: |
@@ -133,6 +140,7 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health
   resource.customizations.health.sluice.dev_User: |
@@ -149,5 +157,6 @@ data:
     if status.observedGeneration ~= obj.metadata.generation then return health end
     health.message = message or health.message
     if held.Stalled then health.status = "Degraded"
+    elseif reason == "Standby" and obj.kind ~= "ReplayJob" and obj.kind ~= "Erasure" then health.status = "Healthy"
     elseif held.Ready then health.status = "Healthy" end
     return health

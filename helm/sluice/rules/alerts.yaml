@@ -220,6 +220,11 @@ groups:
         expr: |
           max by (kind, namespace, name) (
             sluice_object_ready{kind!="ReplayJob", reason!~"Rolling|RollBlocked|Upgrad.*"} == 0
+            unless sluice_object_ready{kind!="Erasure", reason="Standby"}
+            unless (
+              sluice_object_ready{kind="MessagingCluster", reason="Restoring"}
+              and on (namespace, name) label_replace(sluice_standby_filling == 1, "name", "$1", "cluster", "(.*)")
+            )
           )
           or
           time() - max by (kind, namespace, name) (sluice_last_successful_reconcile_timestamp_seconds) > 3600
@@ -553,6 +558,7 @@ groups:
         expr: |
           abs(time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds))
             > max by (namespace, name) (sluice_archive_late_after_seconds)
+            unless on (namespace, name) sluice_object_ready{kind="Archive", reason=~"Standby|Demoted"}
           or
           max by (namespace, name) (sluice_object_ready{kind="Archive", reason=~"PartitionsStuck|ClockSkew"} == 0)
         for: 8m
@@ -625,6 +631,44 @@ groups:
             objects that are needed to read any record, may no longer be locked against deletion. See the Archive's
             Locked condition for the cause.
           runbook_url: docs/runbooks/SluiceArchiveLocksBehind.md
+      - alert: SluiceStandbyBehind
+        expr: |
+          abs(time() - max by (namespace, cluster) (sluice_standby_complete_until_timestamp_seconds)) > 300
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Standby {{ $labels.namespace }}/{{ $labels.cluster }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            The standby isn't receiving the primary's recent records. If they aren't in the archive either, a failover
+            would lose them. Run kubectl sluice standby show for the cause.
+          runbook_url: docs/runbooks/SluiceStandbyBehind.md
+      # A window instead of `for`, which would start again whenever the operator restarts.
+      - alert: SluiceStandbyFilling
+        expr: |
+          max by (namespace, cluster) (sluice_standby_filling) == 1
+            and sum_over_time(max by (namespace, cluster) (sluice_standby_filling)[6h:10m]) >= 34
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Standby {{ $labels.namespace }}/{{ $labels.cluster }} has been filling topics for six hours"
+          description: >-
+            The standby is copying at least one topic from its start. Until it has finished, a switchover can't start,
+            and a failover has to wait. Run kubectl sluice standby show to list the topics.
+          runbook_url: docs/runbooks/SluiceStandbyFilling.md
+      - alert: SluicePreviousPrimaryOpen
+        expr: |
+          max by (namespace, cluster) (sluice_standby_previous_primary_open) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster that {{ $labels.namespace }}/{{ $labels.cluster }} has replaced may still accept writes"
+          description: >-
+            This cluster was promoted, but the previous primary's operator hasn't confirmed that the previous primary
+            is closed. Records that clients write there don't reach this cluster, so move or stop those clients.
+          runbook_url: docs/runbooks/SluicePreviousPrimaryOpen.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
         expr: |
@@ -650,7 +694,7 @@ groups:
       - alert: SluiceReplayStuck
         expr: |
           max by (kind, namespace, name, reason) (
-            sluice_object_ready{kind="ReplayJob", reason=~"AwaitingApproval|GroupActive|TopicNotFound|WorkersNotStarted|Cluster.*|Kafka.*"} == 0
+            sluice_object_ready{kind="ReplayJob", reason=~"AwaitingApproval|GroupActive|TopicNotFound|WorkersNotStarted|Standby|Cluster.*|Kafka.*"} == 0
           )
           and
           max by (kind, namespace, name, reason) (sluice_object_ready offset 1h) == 0

@@ -44,7 +44,7 @@ rules:
   - apiGroups: [sluice.dev]
     resources: [replayjobs, erasures]
     verbs: [get, list, watch, patch, approve]
-  # For a restore. Without patch, which would let an approver change the cluster.
+  # For a restore, and for a standby's promotion. Without patch, which would let an approver change the cluster.
   - apiGroups: [sluice.dev]
     resources: [messagingclusters]
     verbs: [approve]

@@ -118,7 +118,7 @@ webhooks:
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
-  # Records who asks for a cluster's restore, and who approves it. No other write of a MessagingCluster waits for it.
+  # Records who asks for a cluster's restore or promotion, and who approves it. No other write of a MessagingCluster waits for it.
   - name: guard-restores.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -301,7 +301,7 @@ webhooks:
     sideEffects: None
     # Above what the operator gives the API server to say what somebody may do.
     timeoutSeconds: 10
-  # Records who rotates an Archive's root key, or replaces its other keys.
+  # Records who rotates an Archive's root key, replaces its other keys, or cancels a switchover.
   - name: guard-archives.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -314,7 +314,7 @@ webhooks:
     matchConditions:
       - name: changes-what-is-guarded
         expression: >-
-          ['rotate', 'rotated-by', 'replace-keys', 'keys-replaced-by'].exists(name,
+          ['rotate', 'rotated-by', 'replace-keys', 'keys-replaced-by', 'cancel-switchover', 'switchover-cancelled-by'].exists(name,
           (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
           (oldObject != null && has(oldObject.metadata.annotations) ?
           oldObject.metadata.annotations[?'sluice.dev/' + name].orValue('') : ''))

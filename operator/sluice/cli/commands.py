@@ -36,6 +36,7 @@ from sluice.cli.options import (
     parse_seconds,
 )
 from sluice.cli.replay import commands as replay_commands
+from sluice.cli.standby import commands as standby_commands
 from sluice.cli.usage_errors_and_suggestions import PlainCommand, describe_bad_name, fail, read_name
 
 UserName = Annotated[str, typer.Argument(metavar="USER", help="Name of the User.")]
@@ -64,8 +65,9 @@ def register(app: typer.Typer) -> None:
     replay_commands.register(app)
     archive_commands.register(app)
     add_commands(
-        add_group(app, "restore", "Approve the restore of a cluster from its archive."), approve=approve_restore
+        add_group(app, "restore", "Approve a cluster's restore or a standby's promotion."), approve=approve_restore
     )
+    standby_commands.register(app)
     add_commands(app, **{"import": import_})
     add_commands(add_group(app, "retention", "Show how long topics keep records."), report, changes)
     holds = add_group(app, "hold", "Create, list and release holds on topics.")
@@ -425,12 +427,15 @@ def approve_restore(
     cluster: ClusterName,
     plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have reviewed.")] = None,
     break_glass: Annotated[
-        str | None, typer.Option(metavar="REASON", help="Start the restore without approvals, and record this reason.")
+        str | None, typer.Option(metavar="REASON", help="Start without approvals, and record this reason.")
     ] = None,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Approve a restore that waits for approval. You also need permission to get and patch the MessagingCluster."""
+    """Approve a restore, the start of a standby, a switchover or a failover.
+
+    You also need permission to get and patch the MessagingCluster.
+    """
     from sluice.cli.restore_approval import run_restore_approve
 
     raise typer.Exit(run_restore_approve(cluster, plan, break_glass, namespace, context))

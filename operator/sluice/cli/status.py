@@ -29,7 +29,7 @@ from sluice.manifests.metadata import decode_secret
 from sluice.plan.browse.cluster_view import ClusterSummary, summarise_cluster
 from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
-from sluice.plan.doctor.object_advice import is_finished
+from sluice.plan.doctor.object_advice import is_finished, is_standing_by
 from sluice.plan.doctor.rebalance_advice import diagnose_imbalance
 from sluice.plan.text import format_count, name_items
 from sluice.plan.times import format_duration
@@ -65,7 +65,8 @@ async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Pri
         else []
     )
     running = [body for body in bodies if not is_finished(body)]
-    code = 0 if not hidden and all(ready_condition(body).get("status") == "True" for body in running) else 1
+    is_well = all(ready_condition(body).get("status") == "True" or is_standing_by(body) for body in running)
+    code = 0 if is_well and not hidden else 1
     if output is not None:
         items = [_without_managed_fields(body) for body in bodies]
         return Printout(format_output({"apiVersion": "v1", "kind": "List", "items": items}, output), notes, code)
@@ -167,6 +168,7 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
         for certificate in cluster.certificates
     ]
     lists = {
+        "Standby": [cluster.standby.describe()] if cluster.standby else [],
         "Nodes": [
             ", ".join(
                 [f"{n.name}: {'ready' if n.ready else 'not ready'}", " and ".join(n.roles) or "leaving", *n.requests]

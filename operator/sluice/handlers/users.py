@@ -15,6 +15,7 @@ from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.api.node_audit import DRAIN_BY
 from sluice.api.node_restart import RESTART_ANNOTATION, RESTART_BY
 from sluice.api.restarts import MOST_WORKLOADS, NOT_RESTARTED_ANNOTATION, RESOURCES
+from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.handlers.admission import FORBIDDEN, ReviewedAction, enforce_verdict, is_allowed, keep_annotation
 from sluice.kube.client import Kube
 from sluice.plan.admission_of_request_annotations import annotations_of, find_secret_to_authorize, review_key_requests
@@ -46,9 +47,13 @@ async def guard_cluster(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> No
 
 @kopf.on.mutate(GROUP, VERSION, "archives", id="guard-archives", operations=["CREATE", "UPDATE"])
 async def guard_archive(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
-    """Admission of an Archive: record who requests the rotation of its root key in Vault, or new keys."""
+    """Admission of an Archive: record who rotates its root key in Vault, replaces keys, or cancels a switchover."""
     enforce_verdict(review_key_requests(body, kwargs["old"]), code=FORBIDDEN)
-    records = {ROTATE_ANNOTATION: ASKED_BY[ROTATE_ANNOTATION], REPLACE_KEYS_ANNOTATION: KEYS_REPLACED_BY}
+    records = {
+        ROTATE_ANNOTATION: ASKED_BY[ROTATE_ANNOTATION],
+        REPLACE_KEYS_ANNOTATION: KEYS_REPLACED_BY,
+        CANCEL_SWITCHOVER: SWITCHOVER_CANCELLED_BY,
+    }
     record_key_requesters(body, kwargs["old"], kwargs["userinfo"].get("username", ""), patch, records)
 
 

@@ -253,6 +253,22 @@ class Metrics:
             "than this.",
             ["namespace", "name"],
         )
+        self.standby_complete_until = gauge(
+            "sluice_standby_complete_until_timestamp_seconds",
+            "Time up to which a standby's filled topics contain all of the primary's records. Subtract it from the "
+            "current time to get the standby's delay.",
+            ["namespace", "cluster"],
+        )
+        self.standby_filling = gauge(
+            "sluice_standby_filling",
+            "1 while a standby is copying at least one topic from its start, and 0 otherwise.",
+            ["namespace", "cluster"],
+        )
+        self.previous_primary_open = gauge(
+            "sluice_standby_previous_primary_open",
+            "1 if the cluster that a promoted standby has replaced may still accept writes, and 0 if it is closed.",
+            ["namespace", "cluster"],
+        )
         self.glass_broken = ObjectCounter(
             "sluice_replay_glass_broken_total",
             "Replays, erasures and restores that somebody started without the approvals that they need. A series"

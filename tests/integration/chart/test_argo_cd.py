@@ -78,3 +78,9 @@ def test_what_waits_for_people_is_suspended() -> None:
     paused = [conditions.make_condition(ConditionType.READY, True, Reason.PAUSED, "somebody works on it")]
     changed = body("Topic", conditions.stamp_conditions(one, NOW, paused), generation=2)
     assert health("Topic", changed) == ("Suspended", "somebody works on it")
+
+
+@pytest.mark.parametrize(("kind", "expected"), [("Topic", "Healthy"), ("Erasure", "Progressing")])
+def test_only_jobs_delay_a_sync_while_they_wait_for_a_promotion(kind: str, expected: str) -> None:
+    waits = conditions.reconciling_conditions(resource(kind), NOW, Reason.STANDBY, "west is a standby")
+    assert health(kind, body(kind, waits)) == (expected, "west is a standby")

@@ -47,6 +47,7 @@ class Operator:
             (metrics.leaders_astray, broker, 1),
             (metrics.replicas_to_move, cluster, 3),
             (metrics.archive_restore_point, ("payments", "main"), time.time()),
+            (metrics.standby_complete_until, cluster, time.time()),
         ):
             metrics.replace(owner, gauge, {labels: value})
         owner = Key("ConsumerGroup", "payments", "shop")

@@ -15,6 +15,7 @@ from e2e.cluster.embedded import binaries
 from sluice.api.archive import KEYS_REPLACED_BY, REPLACE_KEYS_ANNOTATION
 from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.api.objects import KINDS
+from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.engine.runtime.settings import Settings
 from sluice.handlers.owned_objects import OWNED
 from sluice.plan.approval import APPROVED_BY, GLASS_BROKEN_BY, REQUESTED_BY, ApprovalVerb
@@ -218,6 +219,7 @@ class TestRendered:
         [webhook] = [found for found in mutating["webhooks"] if found["name"] == "guard-archives.sluice.dev"]
         [listed] = re.findall(r"^\[(.*?)\]", webhook["matchConditions"][0]["expression"])
         guarded = {ROTATE_ANNOTATION, ASKED_BY[ROTATE_ANNOTATION], REPLACE_KEYS_ANNOTATION, KEYS_REPLACED_BY}
+        guarded |= {CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY}
         assert {f"sluice.dev/{name.strip(chr(39))}" for name in listed.split(", ")} == guarded
 
     def test_the_operator_may_change_its_own_webhooks_only(self, helm: Helm, values: Values) -> None:

@@ -108,6 +108,9 @@ NOT_FROM_KAFKA: Final = {
     "sluice_user_former_login_end_timestamp_seconds",
     "sluice_user_former_login_warning_timestamp_seconds",
     "sluice_roll_progress_timestamp_seconds",
+    "sluice_standby_complete_until_timestamp_seconds",
+    "sluice_standby_filling",
+    "sluice_standby_previous_primary_open",
 }
 """Metrics of the operator itself, and copies of what objects in Kubernetes say."""
 

@@ -43,6 +43,16 @@ async def test_whoever_replaces_keys_is_recorded_and_a_request_that_is_not_under
         await guard_archive(body, {}, old=None, userinfo={"username": "ann"})
 
 
+async def test_whoever_cancels_a_switchover_is_recorded_whatever_they_claim():
+    body, patch = make_body(), {}
+    body["metadata"]["annotations"] = {
+        "sluice.dev/cancel-switchover": "4f1c",
+        "sluice.dev/switchover-cancelled-by": "bob",
+    }
+    await guard_archive(body, patch, old=None, userinfo={"username": "ann"})
+    assert patch == {"metadata": {"annotations": {"sluice.dev/switchover-cancelled-by": "ann"}}}
+
+
 def select(**rule):
     return {"topics": {"selector": {"matchExpressions": [{"key": "tier", **rule}]}}}
 

@@ -55,7 +55,7 @@ def status(
     """Show the state of each cluster and object, and the lag and dead letters of consumer groups.
 
     The exit code is 1 if an object isn't ready, a kind can't be listed, or the namespace doesn't exist.
-    Finished replays and erasures don't affect the exit code.
+    Finished replays and erasures, and objects that wait for a standby's promotion, don't affect the exit code.
     """
     from sluice.cli.status import run_status
 

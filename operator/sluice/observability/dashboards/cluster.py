@@ -195,7 +195,16 @@ _ARCHIVES: Final = (
         ),
         unit="s",
         none="No Archive has a restore point",
-        width=24,
+        width=12,
+    ),
+    Panel(
+        "Delay of the standby",
+        "Shown if this cluster is a standby. It contains all records of the primary that are older than this, except "
+        "in topics that are still being filled.",
+        (PanelQuery(f"time() - max(sluice_standby_complete_until_timestamp_seconds{{{OF_CLUSTER}}})", "delay"),),
+        unit="s",
+        none="Not a standby, or not filled yet",
+        width=12,
     ),
 )
 

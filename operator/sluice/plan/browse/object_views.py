@@ -13,7 +13,7 @@ from sluice.api.base import Model
 from sluice.api.objects import Body, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.plan.doctor.finding import Severity
-from sluice.plan.doctor.object_advice import diagnose_object
+from sluice.plan.doctor.object_advice import diagnose_object, is_standing_by
 from sluice.plan.times import format_time
 
 _json_key = cache(to_camel)
@@ -91,4 +91,5 @@ def summarise_object(body: Body, now: datetime) -> ObjectSummary:
             if finding.severity is not Severity.NOTE and finding.reason != own.reason
         ]
     ready = {"True": True, "False": False}.get(condition.get("status", ""))
-    return ObjectSummary(*key_of(body), ready, own.reason, own.message, tuple(others if ready else [own, *others]))
+    troubles = others if ready or is_standing_by(body) else [own, *others]
+    return ObjectSummary(*key_of(body), ready, own.reason, own.message, tuple(troubles))

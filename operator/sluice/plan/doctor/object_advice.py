@@ -10,7 +10,7 @@ from typing import Final
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.erasure import ErasurePhase
 from sluice.api.node_requests import DrainState
-from sluice.api.objects import KINDS, Body, Key, is_paused, key_of
+from sluice.api.objects import KINDS, Body, Key, is_paused, key_of, ready_condition
 from sluice.api.reading import read
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, ReplayPhase
@@ -58,6 +58,7 @@ _ERASURE: Final = "the erasure: the topic may still contain the key"
 _ARCHIVING: Final = "archiving, and replays and restores from this archive"
 _NEW_POINTS: Final = "new restore points: a disaster would lose all records written since the last restore point"
 _WRITER: Final = "kubectl -n {namespace} logs -l sluice.dev/archive={name} --tail=50 --prefix"
+_STANDBY: Final = "kubectl sluice standby show {name} -n {namespace}"
 _VERIFY: Final = "kubectl sluice topic verify {name} -n {namespace}"
 
 ADVICE: Final[Mapping[Reason, Advice]] = {
@@ -94,6 +95,10 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         Severity.WARNING, "all objects that use the cluster, until it is restored from its archive"
     ),
     Reason.RESTORE_BLOCKED: Advice(Severity.ERROR, "the restore, and all objects that use the cluster"),
+    Reason.STANDBY: Advice(Severity.NOTE, "the object, until its cluster is promoted"),
+    Reason.PROMOTING: Advice(Severity.ERROR, "clients, until the standby is promoted", _STANDBY, transient=True),
+    Reason.SWITCHING_OVER: Advice(Severity.ERROR, "clients, until the switchover ends", transient=True),
+    Reason.DEMOTED: Advice(Severity.WARNING, "clients and archiving, because a standby has replaced the cluster"),
     Reason.CLUSTER_REFUSES_NAMESPACE: Advice(
         Severity.ERROR, "the object, because its cluster doesn't allow its namespace"
     ),
@@ -308,6 +313,11 @@ def is_finished(body: Body) -> bool:
     return body["kind"] == "ReplayJob" and status.get("phase") in ENDED
 
 
+def is_standing_by(body: Body) -> bool:
+    """Whether the object only waits for its cluster's promotion. That is normal, except for a job."""
+    return body["kind"] not in ("ReplayJob", "Erasure") and ready_condition(body).get("reason") == Reason.STANDBY
+
+
 def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
     """Findings from the conditions, annotations and status of one Sluice object."""
     key = key_of(body)
@@ -321,7 +331,7 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
         yield from _diagnose_unprocessed(body, key, now)
         return
     yield from _diagnose_generation(body, key, ready, now)
-    if ready["status"] != "True":
+    if ready["status"] != "True" and not is_standing_by(body):
         harmless = is_finished(body) and body["status"]["phase"] in _WITHOUT_EFFECT
         for finding in _diagnose_condition(key, ready, now, body["status"].get("completionTime")):
             yield replace(finding, severity=Severity.NOTE) if harmless else finding

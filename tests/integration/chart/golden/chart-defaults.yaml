@@ -1012,9 +1012,10 @@ webhooks:
   failurePolicy: Fail
   matchConditions:
   - name: changes-what-is-guarded
-    expression: '[''rotate'', ''rotated-by'', ''replace-keys'', ''keys-replaced-by''].exists(name, (has(object.metadata.annotations)
-      ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
-      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+    expression: '[''rotate'', ''rotated-by'', ''replace-keys'', ''keys-replaced-by'', ''cancel-switchover'', ''switchover-cancelled-by''].exists(name,
+      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject
+      != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''')
+      : ''''))'
   matchPolicy: Equivalent
   reinvocationPolicy: Never
   rules:

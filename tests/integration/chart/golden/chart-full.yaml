@@ -1408,9 +1408,10 @@ webhooks:
   failurePolicy: Fail
   matchConditions:
   - name: changes-what-is-guarded
-    expression: '[''rotate'', ''rotated-by'', ''replace-keys'', ''keys-replaced-by''].exists(name, (has(object.metadata.annotations)
-      ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
-      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+    expression: '[''rotate'', ''rotated-by'', ''replace-keys'', ''keys-replaced-by'', ''cancel-switchover'', ''switchover-cancelled-by''].exists(name,
+      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject
+      != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''')
+      : ''''))'
   matchPolicy: Equivalent
   namespaceSelector:
     matchExpressions:
@@ -1752,8 +1753,10 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceReconcileFailing.md
     - alert: SluiceObjectNotReady
       expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind!=\"ReplayJob\", reason!~\"Rolling|RollBlocked|Upgrad.*\"\
-        } == 0\n)\nor\ntime() - max by (kind, namespace, name) (sluice_last_successful_reconcile_timestamp_seconds) > 3600\n\
-        \  and on (kind, namespace, name) sluice_object_ready == 1\n"
+        } == 0\n  unless sluice_object_ready{kind!=\"Erasure\", reason=\"Standby\"}\n  unless (\n    sluice_object_ready{kind=\"\
+        MessagingCluster\", reason=\"Restoring\"}\n    and on (namespace, name) label_replace(sluice_standby_filling == 1,\
+        \ \"name\", \"$1\", \"cluster\", \"(.*)\")\n  )\n)\nor\ntime() - max by (kind, namespace, name) (sluice_last_successful_reconcile_timestamp_seconds)\
+        \ > 3600\n  and on (kind, namespace, name) sluice_object_ready == 1\n"
       for: 15m
       labels:
         severity: warning
@@ -2050,8 +2053,9 @@ spec:
         runbook_url: https://docs.example/runbooks/SluiceHoldBroken.md
     - alert: SluiceArchiveBehind
       expr: "abs(time() - max by (namespace, name) (sluice_archive_restore_point_timestamp_seconds))\n  > max by (namespace,\
-        \ name) (sluice_archive_late_after_seconds)\nor\nmax by (namespace, name) (sluice_object_ready{kind=\"Archive\", reason=~\"\
-        PartitionsStuck|ClockSkew\"} == 0)\n"
+        \ name) (sluice_archive_late_after_seconds)\n  unless on (namespace, name) sluice_object_ready{kind=\"Archive\", reason=~\"\
+        Standby|Demoted\"}\nor\nmax by (namespace, name) (sluice_object_ready{kind=\"Archive\", reason=~\"PartitionsStuck|ClockSkew\"\
+        } == 0)\n"
       for: 8m
       labels:
         severity: critical
@@ -2112,6 +2116,41 @@ spec:
           or objects that are needed to read any record, may no longer be locked against deletion. See the Archive's Locked
           condition for the cause.
         runbook_url: https://docs.example/runbooks/SluiceArchiveLocksBehind.md
+    - alert: SluiceStandbyBehind
+      expr: 'abs(time() - max by (namespace, cluster) (sluice_standby_complete_until_timestamp_seconds)) > 300
+
+        '
+      for: 5m
+      labels:
+        severity: critical
+      annotations:
+        summary: Standby {{ $labels.namespace }}/{{ $labels.cluster }} is {{ $value | humanizeDuration }} behind
+        description: The standby isn't receiving the primary's recent records. If they aren't in the archive either, a failover
+          would lose them. Run kubectl sluice standby show for the cause.
+        runbook_url: https://docs.example/runbooks/SluiceStandbyBehind.md
+    - alert: SluiceStandbyFilling
+      expr: "max by (namespace, cluster) (sluice_standby_filling) == 1\n  and sum_over_time(max by (namespace, cluster) (sluice_standby_filling)[6h:10m])\
+        \ >= 34\n"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: Standby {{ $labels.namespace }}/{{ $labels.cluster }} has been filling topics for six hours
+        description: The standby is copying at least one topic from its start. Until it has finished, a switchover can't start,
+          and a failover has to wait. Run kubectl sluice standby show to list the topics.
+        runbook_url: https://docs.example/runbooks/SluiceStandbyFilling.md
+    - alert: SluicePreviousPrimaryOpen
+      expr: 'max by (namespace, cluster) (sluice_standby_previous_primary_open) == 1
+
+        '
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: The cluster that {{ $labels.namespace }}/{{ $labels.cluster }} has replaced may still accept writes
+        description: This cluster was promoted, but the previous primary's operator hasn't confirmed that the previous primary
+          is closed. Records that clients write there don't reach this cluster, so move or stop those clients.
+        runbook_url: https://docs.example/runbooks/SluicePreviousPrimaryOpen.md
     - alert: SluiceReplayFailed
       expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord|RulesChanged\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\
@@ -2124,7 +2163,7 @@ spec:
           target topic, without duplicates. This alert stops one hour after the failure.
         runbook_url: https://docs.example/runbooks/SluiceReplayFailed.md
     - alert: SluiceReplayStuck
-      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"AwaitingApproval|GroupActive|TopicNotFound|WorkersNotStarted|Cluster.*|Kafka.*\"\
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"AwaitingApproval|GroupActive|TopicNotFound|WorkersNotStarted|Standby|Cluster.*|Kafka.*\"\
         } == 0\n)\nand\nmax by (kind, namespace, name, reason) (sluice_object_ready offset 1h) == 0\nor\nmax by (kind, namespace,\
         \ name, reason) (sluice_object_ready{kind=\"ReplayJob\", reason=\"Running\"}) == 0\nand\nmax by (kind, namespace,\
         \ name, reason) (sluice_object_ready offset 1h) == 0\nand on (namespace, name)\nmax by (namespace, name) (changes(sluice_replay_offsets_done[1h]))\

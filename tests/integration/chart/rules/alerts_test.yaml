@@ -410,6 +410,91 @@ tests:
         exp_samples:
           - labels: '{severity="warning", kind="Topic", namespace="demo", name="orders"}'
             value: 1
+  - name: 'a standby stops following'
+    interval: 1m
+    input_series:
+      - series: 'sluice_standby_complete_until_timestamp_seconds{namespace="demo",cluster="west"}'
+        values: '0x30'
+      - series: 'sluice_standby_complete_until_timestamp_seconds{namespace="demo",cluster="well"}'
+        values: '0+60x30'
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="SluiceStandbyBehind", alertstate="firing"})
+        eval_time: 9m
+      - expr: count by (cluster) (ALERTS{alertname="SluiceStandbyBehind", alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - labels: '{cluster="west"}'
+            value: 1
+  - name: 'a standby fills for hours, and its operator restarts'
+    interval: 1m
+    input_series:
+      - series: 'sluice_standby_filling{namespace="demo",cluster="west"}'
+        values: '1x200 stale _x3 1x200'
+      - series: 'sluice_standby_filling{namespace="demo",cluster="well"}'
+        values: '1x300 0x100'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="west",reason="Restoring"}'
+        values: '0x200'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="restored",reason="Restoring"}'
+        values: '0x200'
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="SluiceStandbyFilling", alertstate="firing"})
+        eval_time: 5h
+      - expr: count by (cluster) (ALERTS{alertname="SluiceStandbyFilling", alertstate="firing"})
+        eval_time: 6h
+        exp_samples:
+          - labels: '{cluster="west"}'
+            value: 1
+      - expr: count by (name) (ALERTS{alertname="SluiceObjectNotReady", alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - labels: '{name="restored"}'
+            value: 1
+  - name: 'a previous primary is not closed'
+    interval: 1m
+    input_series:
+      - series: 'sluice_standby_previous_primary_open{namespace="demo",cluster="west"}'
+        values: '1x30'
+      - series: 'sluice_standby_previous_primary_open{namespace="demo",cluster="well"}'
+        values: '1x5 0x25'
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="SluicePreviousPrimaryOpen", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (cluster) (ALERTS{alertname="SluicePreviousPrimaryOpen", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{cluster="west"}'
+            value: 1
+  - name: 'of the objects that wait for a promotion, only an erasure is a problem'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="Archive",namespace="demo",name="main",reason="Standby"}'
+        values: '0x30'
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="orders",reason="Standby"}'
+        values: '0x30'
+      - series: 'sluice_object_ready{kind="Erasure",namespace="demo",name="ann",reason="Standby"}'
+        values: '0x30'
+      - series: 'sluice_archive_restore_point_timestamp_seconds{namespace="demo",name="main"}'
+        values: '0x30'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="main"}'
+        values: '120x30'
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{namespace="demo", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{alertname="SluiceObjectNotReady", name="ann"}'
+            value: 1
+  - name: 'the archive of a previous primary is not expected to have restore points'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="Archive",namespace="demo",name="main",reason="Demoted"}'
+        values: '0x15'
+      - series: 'sluice_archive_restore_point_timestamp_seconds{namespace="demo",name="main"}'
+        values: '0x15'
+      - series: 'sluice_archive_late_after_seconds{namespace="demo",name="main"}'
+        values: '120x15'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SluiceArchiveBehind", alertstate="firing"})
+        eval_time: 15m
   - name: 'an archive gets no restore points'
     interval: 1m
     input_series:

@@ -151,6 +151,7 @@ class TestObjects:
             "Retained",
             "Released",
             "Expired",
+            "Following",
         }
         events_only = {
             "AuthorityReplaced",

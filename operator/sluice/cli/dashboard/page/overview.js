@@ -5,7 +5,7 @@ import { remarks } from "./listings.js";
 import { liveReplays, replayAddress, replayTable } from "./replays.js";
 import { address, live } from "./state.js";
 import { adviceLink, objectAddress } from "./trouble.js";
-import { ago, card, count, empty, facts, loaded, note, pill, readiness, sentence, table } from "./widgets.js";
+import { ago, card, count, duration, empty, facts, loaded, note, pill, readiness, sentence, table } from "./widgets.js";
 
 const MOST_TROUBLED = 20;
 const DRAINS = { Moving: ["plain", "Draining"], Waiting: ["warn", "Draining"], Drained: ["plain", "Drained"] };
@@ -53,7 +53,14 @@ function troubles(objects) {
 const nodeState = ({ ready, drain }) =>
   (ready && DRAINS[drain] ? pill(...DRAINS[drain]) : readiness(ready, ready ? "Ready" : "Not ready"));
 
-function cluster({ object, external, version, brokers, nodes, listeners, certificates: [first] }) {
+const standbyFacts = ({ state, delaySeconds, stale, measuredAt, previousPrimary }) => [
+  facts({ Standby: state, Delay: previousPrimary ? null
+    : delaySeconds == null ? "unknown" : (stale ? "up to " : "") + duration(delaySeconds) }),
+  stale && note("warn", `The operator last measured the standby's delay ${ago(measuredAt)}.`),
+  previousPrimary === "MayBeOpen" && note("warn", "The previous primary may still accept writes."),
+];
+
+function cluster({ object, external, version, brokers, nodes, listeners, standby, certificates: [first] }) {
   const topics = h("a.small", { href: address(["topics"], { cluster: fullName(object), user: null }) }, "Topics");
   const disk = ({ disk }) => disk && h(".row",
     `${disk.used} of ${disk.size}`, disk.room !== "Enough" && pill(disk.room === "Low" ? "bad" : "warn", disk.room));
@@ -61,6 +68,7 @@ function cluster({ object, external, version, brokers, nodes, listeners, certifi
     [readiness(object.ready, object.reason), external && pill("plain", "External"), eventsLink(object), topics],
     h(".padded.stack", facts({ Kafka: version, Brokers: brokers,
       "First certificate expires": first ? ago(first.expires) : external ? null : "unknown" }),
+      standby && standbyFacts(standby),
       facts(Object.fromEntries(listeners.map((one) => [`Listener ${one.name}`, h("code", one.bootstrapServers)])))),
     nodes.length > 0 && table(`Nodes of ${fullName(object)}`, [
       { title: "Node", width: "minmax(100px, 1fr)", narrow: "1fr", cell: (node) => node.name },

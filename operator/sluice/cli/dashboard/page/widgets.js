@@ -61,7 +61,7 @@ export const meter = (percent, tone, label) =>
   h(`.meter.${tone}`, { role: "progressbar", "aria-label": label, "aria-valuenow": Math.floor(percent) },
     h("div", { style: `width: ${percent}%` }));
 export const readiness = (ready, reason) =>
-  pill(ready ? "good" : ready === false ? "bad" : "plain", reason ?? "Waiting");
+  pill(ready ? "good" : ready === false && reason !== "Standby" ? "bad" : "plain", reason ?? "Waiting");
 
 /** A button that keeps the focus while it is `off`, which one with the attribute `disabled` would lose. */
 export const button = (label, onclick, { off, ...more } = {}) =>

@@ -1,0 +1,116 @@
+"""The commands ``kubectl sluice standby …`` with their arguments and help. Each imports its code when it runs."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from sluice.cli.node.commands import Timeout
+from sluice.cli.options import ClusterName, Context, Namespace, Output, add_commands, add_group
+
+DryRun = Annotated[
+    bool, typer.Option("--dry-run", help="Print the change of the manifest for Git, and change nothing.")
+]
+PromotionReason = Annotated[
+    str, typer.Option(help="Reason to record in the audit log, such as the number of an incident.", show_default=False)
+]
+
+
+def register(app: typer.Typer) -> None:
+    """Add the group ``standby`` to ``app``."""
+    group = add_group(app, "standby", "Check a standby cluster, or make it the primary.")
+    add_commands(group, show, switchover, failover, cancel)
+
+
+def show(
+    cluster: ClusterName,
+    *,
+    output: Output = None,
+    replays: Annotated[
+        bool, typer.Option("--replays", help="Print only the ReplayJobs that copy a previous primary's missed records.")
+    ] = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Show a standby's delay, and whether a switchover and a failover would work now.
+
+    For a previous primary, show the offsets that the new primary doesn't have, and the ReplayJobs that copy them.
+
+    The exit code is 1 if a promotion is blocked, or if a previous primary may be open or has such offsets. It is 3 if
+    the status is out of date or incomplete, or if a promotion is in progress.
+    """
+    from sluice.cli.standby.show import run_standby_show, run_stranded_replays
+
+    run = run_stranded_replays if replays else run_standby_show
+    raise typer.Exit(run(cluster, output.value if output else None, namespace, context))
+
+
+def switchover(
+    cluster: ClusterName,
+    *,
+    reason: PromotionReason = "",
+    clients_stopped: Annotated[
+        bool,
+        typer.Option(
+            "--clients-stopped", help="Confirm that you have stopped all clients of a primary that Sluice can't close."
+        ),
+    ] = False,
+    dry_run: DryRun = False,
+    timeout: Timeout = 600,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Close the primary, copy its last records to this standby, and make the standby the primary.
+
+    The exit code is 1 if the switchover is refused, blocked or cancelled. It is 3 if the switchover is still waiting
+    or running after --timeout, or has ended without all records. Run the command again to keep waiting.
+    """
+    from sluice.api.standby import PromotionMode
+    from sluice.cli.standby.promote import PromotionFlags, run_promotion
+
+    flags = PromotionFlags(PromotionMode.SWITCHOVER, reason.strip(), clients_stopped, dry_run, timeout, context)
+    raise typer.Exit(run_promotion(cluster, flags, namespace, context))
+
+
+def failover(
+    cluster: ClusterName,
+    *,
+    reason: PromotionReason,
+    dry_run: DryRun = False,
+    timeout: Timeout = 600,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Make this standby the primary after a disaster. The primary's last records may be lost.
+
+    The exit code is 1 if the failover is blocked or cancelled. It is 3 if the failover is still waiting or running
+    after --timeout, or has ended with spec.restoreFrom.allowMissing set. Run the command again to keep waiting.
+    """
+    from sluice.api.standby import PromotionMode
+    from sluice.cli.standby.promote import PromotionFlags, run_promotion
+
+    if not reason.strip():
+        raise typer.BadParameter("a failover can lose records, so --reason must not be empty")
+    flags = PromotionFlags(PromotionMode.FAILOVER, reason.strip(), False, dry_run, timeout, context)
+    raise typer.Exit(run_promotion(cluster, flags, namespace, context))
+
+
+def cancel(
+    cluster: ClusterName,
+    *,
+    dry_run: DryRun = False,
+    timeout: Timeout = 120,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Cancel a promotion that hasn't finished, so that the primary opens again.
+
+    Specify the standby. If the standby or its operator is down during a switchover, specify the primary instead.
+
+    The exit code is 1 if there is nothing to cancel or it is too late, and 3 if the operator hasn't confirmed the
+    cancellation within --timeout.
+    """
+    from sluice.cli.standby.cancel import run_cancellation
+
+    raise typer.Exit(run_cancellation(cluster, dry_run, timeout, namespace, context))

@@ -1,0 +1,86 @@
+"""The parts of MessagingClusters and Archives that all ``standby`` commands read and change."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from sluice.api.archive import HandoverStatus
+from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
+from sluice.api.objects import Archive, Cluster, clusters_of, find_condition, key_of, parse
+from sluice.api.reasons import Reason
+from sluice.api.standby import Promotion, StandbyState, StandbyStatus
+from sluice.cli.kubernetes import get_resource
+from sluice.kube.client import Kube
+from sluice.plan.browse.standby_view import summarise_standby
+from sluice.plan.times import format_time
+
+KIND: Final = "MessagingCluster"
+POLL_SECONDS: Final = 1.0
+
+
+def get_standby(cluster: Cluster) -> StandbyStatus | None:
+    """The status of a standby that has started, or that was promoted."""
+    return cluster.status.restore.standby if cluster.status.restore else None
+
+
+def is_promoted(cluster: Cluster) -> bool:
+    """Whether the cluster was a standby, and its promotion has finished."""
+    return (standby := get_standby(cluster)) is not None and standby.state is StandbyState.PROMOTED
+
+
+def find_requested_promotion(cluster: Cluster) -> Promotion | None:
+    """The promotion in the spec, unless it was meant for an earlier standby."""
+    standby, source = get_standby(cluster), cluster.spec.restore_from
+    return source.promote if standby and source and source.promote and source.promote.standby_id == standby.id else None
+
+
+def is_spec_processed(cluster: Cluster) -> bool:
+    """Whether the status is about the current spec."""
+    ready = find_condition(cluster, ConditionType.READY)
+    return ready is not None and ready.observed_generation == cluster.generation
+
+
+def explain_stale_status(cluster: Cluster) -> str | None:
+    """The reason why a standby's status doesn't show whether a promotion would work now; None if it does."""
+    ready = find_condition(cluster, ConditionType.READY)
+    summary = summarise_standby(cluster.status.restore, datetime.now(UTC))
+    if cluster.paused:
+        return f"{cluster.name} is paused. Remove its {PAUSED_ANNOTATION} annotation"
+    if ready is not None and ready.reason in (Reason.KAFKA_UNREACHABLE, Reason.INVALID_SPEC, Reason.INTERNAL_ERROR):
+        return f"the operator can't check the standby: {ready.message}"
+    if summary is not None and summary.stale and summary.measured_at is not None:
+        return (
+            f"the standby's status was last updated at {format_time(summary.measured_at)}. Check the cluster's"
+            " conditions, that its operator is running, and that this computer's clock is correct"
+        )
+    return None if is_spec_processed(cluster) else "the operator hasn't processed the latest change to the spec yet"
+
+
+def explain_missing_standby(cluster: Cluster) -> str:
+    """The message for a cluster without the status of a standby."""
+    source, restore = cluster.spec.restore_from, cluster.status.restore
+    if source is None or not source.follow:
+        return f"{cluster.name} isn't a standby, because it doesn't set spec.restoreFrom.follow"
+    why = restore.message if restore else "the operator hasn't processed it yet"
+    return f"{cluster.name} isn't following a primary: {why}"
+
+
+async def list_handovers(kube: Kube, cluster: Cluster) -> list[tuple[Archive, HandoverStatus]]:
+    """The cluster's Archives that a standby follows, or has followed until its promotion."""
+    found = []
+    for body in await kube.list(API_VERSION, "Archive", cluster.namespace):
+        if cluster.key in clusters_of(body):
+            archive: Archive = await get_resource(kube, *key_of(body))
+            if archive.status.handover is not None:
+                found.append((archive, archive.status.handover))
+    return found
+
+
+async def patch_promotion(kube: Kube, cluster: Cluster, promote: Mapping[str, Any] | None) -> Cluster:
+    """Replace or remove ``spec.restoreFrom.promote``, and return the changed cluster."""
+    # A merge patch would keep the optional fields of an earlier request.
+    value = None if promote is None else {"reason": None, "clientsStopped": None, **promote}
+    patch = {"metadata": {"uid": cluster.uid}, "spec": {"restoreFrom": {"promote": value}}}
+    return parse(await kube.patch(API_VERSION, *cluster.key, patch), to_act=False)

@@ -1,0 +1,204 @@
+"""``kubectl sluice standby switchover`` and ``failover``: set ``spec.restoreFrom.promote``, and follow the status."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from typing import Any, Final
+
+from pydantic import ValidationError
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import Cluster, find_condition
+from sluice.api.reasons import Reason
+from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.standby import Promotion, PromotionMode, StandbyState, StandbyStatus
+from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
+from sluice.cli.node.request import explain_interruption
+from sluice.cli.printing import INCOMPLETE, format_output, print_lines, print_note
+from sluice.cli.progress import ProgressBar
+from sluice.cli.standby import objects
+from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
+from sluice.kube.client import Kube
+from sluice.plan.times import format_duration
+
+_SPEC_SECONDS: Final = 15
+"""Time for the operator to process a change that the user has just made to remove a blocker."""
+
+
+@dataclass(frozen=True)
+class PromotionFlags:
+    """The command and its flags."""
+
+    mode: PromotionMode
+    reason: str
+    clients_stopped: bool
+    dry_run: bool
+    seconds: float
+    context: str | None
+
+    @property
+    def noun(self) -> str:
+        """The name of the command."""
+        return self.mode.lower()
+
+    def format_command(self, cluster: Cluster, group: str, verb: str, *flags: str) -> str:
+        """Another command for the same cluster."""
+        place = list_place_flags(cluster.namespace, self.context)
+        return shlex.join(["kubectl", "sluice", group, verb, cluster.name, *flags, *place])
+
+    def advise(self, cluster: Cluster) -> str:
+        """The user's options while the request remains in the spec."""
+        cancel = self.format_command(cluster, "standby", "cancel")
+        return f"To keep waiting, run this command again. To cancel the request, run: {cancel}"
+
+
+@with_kubernetes
+async def run_promotion(kube: Kube, name: str, flags: PromotionFlags, namespace: str) -> int:
+    """Request a promotion, or keep waiting for the one that is already requested; return the exit code."""
+    cluster: Cluster = await get_resource(kube, objects.KIND, namespace, name)
+    if flags.mode is PromotionMode.SWITCHOVER and not cluster.paused:
+        seconds = min(flags.seconds, _SPEC_SECONDS)
+        cluster = await wait_for_resource(
+            kube, cluster, objects.is_spec_processed, seconds, poll_seconds=objects.POLL_SECONDS
+        )
+    if (standby := objects.get_standby(cluster)) is None:
+        fail(objects.explain_missing_standby(cluster))
+    if standby.state is StandbyState.PROMOTED:
+        if (ready := find_condition(cluster, ConditionType.READY)) and ready.reason == Reason.DEMOTED:
+            fail(f"another cluster has replaced {name} as the primary. To switch back, create a new standby")
+        print_note(f"{name} has already been promoted, so nothing was changed")
+        return 1 if flags.dry_run else _report_outcome(cluster, flags)
+    if cluster.spec.restore_from is None or not cluster.spec.restore_from.follow:
+        fail(f"set spec.restoreFrom.follow of {name} again before you promote it")
+    pending = objects.find_requested_promotion(cluster)
+    promotion = _choose_promotion(cluster, standby, pending, flags)
+    promote: dict[str, Any] = {field: value for field, value in promotion.manifest().items() if value}
+    if flags.dry_run:
+        print_note(f"nothing was changed. To request the {flags.noun}, add this to the manifest of {name}:")
+        print(format_output({"spec": {"restoreFrom": {"promote": promote}}}, "yaml"))
+        return 0
+    if promotion is pending:
+        print_note(f"a {flags.noun} to {name} is already requested, so that request remains unchanged")
+    else:
+        cluster = await objects.patch_promotion(kube, cluster, promote)
+        print_note(f"requested a {flags.noun} to {name}")
+    with explain_interruption(flags.advise(cluster)):
+        return _report_outcome(await _follow_promotion(kube, cluster, flags), flags)
+
+
+def _choose_promotion(
+    cluster: Cluster, standby: StandbyStatus, pending: Promotion | None, flags: PromotionFlags
+) -> Promotion:
+    """Keep a ``pending`` request if it will do, because any change cancels it and discards its approvals."""
+    if pending is not None and pending.mode is flags.mode:
+        if pending.clients_stopped or not (flags.clients_stopped and standby.stop_clients_because):
+            return pending
+    elif pending is not None and pending.mode is PromotionMode.FAILOVER:
+        cancel = flags.format_command(cluster, "standby", "cancel")
+        fail(f"a failover to {cluster.name} is already requested. To switch over instead, first run: {cancel}")
+    if flags.mode is PromotionMode.SWITCHOVER:
+        _require_no_blockers(cluster, standby, flags)
+    else:
+        for why in filter(None, [objects.explain_stale_status(cluster), *(standby.failover_blockers or ())]):
+            print_note(f"the failover may have to wait: {why}")
+    reason = flags.reason or (pending.reason if pending else None)
+    try:
+        return Promotion(mode=flags.mode, standby_id=standby.id, reason=reason, clients_stopped=flags.clients_stopped)
+    except ValidationError as error:
+        fail(f"--reason is invalid: {error.errors()[0]['msg']}", 2)
+
+
+def _require_no_blockers(cluster: Cluster, standby: StandbyStatus, flags: PromotionFlags) -> None:
+    """A blocked request would close the primary at some later time, when nobody is ready to move the clients."""
+    blockers = list(filter(None, [objects.explain_stale_status(cluster), *(standby.switchover_blockers or ())]))
+    if standby.stop_clients_because and not flags.clients_stopped:
+        blockers.append(
+            f"Sluice can't close the primary, because {standby.stop_clients_because}. Stop all of its clients, and then"
+            " add --clients-stopped"
+        )
+    if blockers:
+        lines = "".join(f"\n  - {blocker}" for blocker in blockers)
+        fail(f"a switchover to {cluster.name} can't start now, so nothing was changed:{lines}")
+
+
+async def _follow_promotion(kube: Kube, cluster: Cluster, flags: PromotionFlags) -> Cluster:
+    last = ""
+    with ProgressBar() as bar:
+
+        def show(current: Cluster) -> None:
+            nonlocal last
+            if objects.is_spec_processed(current) and (step := _describe_step(current)) != last:
+                bar.clear()
+                print_note(last := step)
+                _explain_approval(current, flags)
+            bar.show(None, "waiting for the promotion")
+
+        return await wait_for_resource(
+            kube, cluster, _has_stopped, flags.seconds, poll_seconds=objects.POLL_SECONDS, on_wait=show
+        )
+
+
+def _describe_step(cluster: Cluster) -> str:
+    return objects.explain_stale_status(cluster) or (cluster.status.restore.message if cluster.status.restore else "")
+
+
+def _find_stall(cluster: Cluster) -> str | None:
+    stalled = find_condition(cluster, ConditionType.STALLED)
+    return stalled.message if stalled and stalled.status == "True" and objects.is_spec_processed(cluster) else None
+
+
+def _explain_approval(cluster: Cluster, flags: PromotionFlags) -> None:
+    if (restore := cluster.status.restore) is not None and restore.phase is RestorePhase.AWAITING_APPROVAL:
+        approve = flags.format_command(cluster, "restore", "approve", "--plan", restore.plan_hash or "")
+        print_note(f"The {flags.noun} starts as soon as it is approved. Each approver has to run: {approve}")
+        print_note("You can't approve your own request. In an emergency, add --break-glass REASON to that command.")
+
+
+def _is_withdrawn(cluster: Cluster) -> bool:
+    standby = objects.get_standby(cluster)
+    is_running = standby is not None and standby.promotion is not None  # the request may have been removed too late
+    return objects.is_spec_processed(cluster) and objects.find_requested_promotion(cluster) is None and not is_running
+
+
+def _has_stopped(cluster: Cluster) -> bool:
+    """Whether the promotion has ended, or the user has to act."""
+    needs_person = cluster.paused or _find_stall(cluster) is not None
+    return objects.is_promoted(cluster) or _is_withdrawn(cluster) or needs_person
+
+
+def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
+    restore, standby = cluster.status.restore, objects.get_standby(cluster)
+    if restore is None or standby is None:
+        return print_note(objects.explain_missing_standby(cluster), 1)
+    if standby.state is StandbyState.PROMOTED:
+        return _report_promotion(cluster, restore, standby, flags.mode)
+    if _is_withdrawn(cluster):
+        return print_note(
+            f"the {flags.noun} was cancelled, because spec.restoreFrom.promote was removed. If a GitOps tool removed"
+            " the field, commit the output of --dry-run instead",
+            1,
+        )
+    if (stall := _find_stall(cluster)) is not None:
+        print_note(stall)
+        return print_note(f"The request remains in the spec. {flags.advise(cluster)}", 1)
+    if cluster.paused:
+        print_note(f"the {flags.noun} is waiting, because {_describe_step(cluster)}")
+    else:
+        waited = format_duration(flags.seconds)
+        print_note(f"the {flags.noun} didn't finish within {waited}, but it continues: {_describe_step(cluster)}")
+    return print_note(flags.advise(cluster), INCOMPLETE)
+
+
+def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, wanted: PromotionMode) -> int:
+    name, source, previous = cluster.name, cluster.spec.restore_from, standby.previous_primary
+    print_lines(f"{name}: {restore.message}", *([previous.message] if previous else []))
+    for warning in restore.warnings:
+        print_note(f"warning: {warning}")
+    if source is not None and source.allow_missing:
+        return print_note(f"{name} may be missing the records that spec.restoreFrom.allowMissing lists", INCOMPLETE)
+    if wanted is PromotionMode.FAILOVER:
+        return 0
+    if standby.promotion is PromotionMode.FAILOVER:
+        return print_note(f"{name} was promoted by a failover instead of a switchover", INCOMPLETE)
+    return INCOMPLETE if previous and previous.stranded_offsets else 0

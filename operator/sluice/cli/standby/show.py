@@ -1,0 +1,220 @@
+"""``kubectl sluice standby show``: the state of a standby, of a primary, or of a previous primary."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from datetime import UTC, datetime
+from typing import Any, Final, NamedTuple
+
+from sluice.api.archive import HandoverStatus
+from sluice.api.objects import Archive, Cluster, Key, key_of
+from sluice.api.restore import RestoreStatus
+from sluice.api.standby import PreviousPrimaryState, StandbyState, StandbyStatus, StrandedRange
+from sluice.cli.kubernetes import get_resource, list_visible, with_kubernetes
+from sluice.cli.printing import (
+    INCOMPLETE,
+    format_documents,
+    format_fields,
+    format_output,
+    format_table,
+    join_sections,
+    print_note,
+)
+from sluice.cli.standby import objects
+from sluice.cli.usage_errors_and_suggestions import fail
+from sluice.kube.client import Kube
+from sluice.plan.browse.standby_view import StandbySummary, summarise_standby
+from sluice.plan.handover.stranded_replays import build_stranded_replays
+from sluice.plan.standby.handover import HandoverStage
+from sluice.plan.text import format_count, join_some
+
+_NEW_PRIMARY: Final = "new-primary"
+"""The target of the replays while no MessagingCluster here connects to the new primary."""
+
+
+class _StandbySection(NamedTuple):
+    """One role of the cluster as text and as JSON, with its exit code."""
+
+    text: str
+    data: dict[str, Any]
+    code: int
+
+
+@with_kubernetes
+async def run_standby_show(kube: Kube, name: str, output: str | None, namespace: str) -> int:
+    """Print the cluster's roles, and return the exit code. A promoted standby may have standbys of its own."""
+    cluster: Cluster = await get_resource(kube, objects.KIND, namespace, name)
+    restore, standby = cluster.status.restore, objects.get_standby(cluster)
+    is_following = standby is not None and standby.state is not StandbyState.PROMOTED
+    handovers = [] if is_following else await objects.list_handovers(kube, cluster)
+    is_replaced = any(handover.stage == HandoverStage.PROMOTED for _, handover in handovers)
+    own = None
+    if restore and standby and not is_replaced and (summary := summarise_standby(restore, datetime.now(UTC))):
+        own = (
+            _show_standby(cluster, restore, standby, summary)
+            if is_following
+            else _show_promoted(cluster, restore, standby)
+        )
+    archives = [await _show_primary(kube, cluster, *pair) for pair in handovers]
+    if not (sections := [own, *archives] if own else archives):
+        fail(f"{objects.explain_missing_standby(cluster)}. None of its Archives reports a standby either")
+    if output is None:
+        print(join_sections(*(section.text for section in sections)))
+    else:
+        roles = {"standby": own.data if own else None, "archives": [section.data for section in archives]}
+        print(format_output({"cluster": f"{namespace}/{name}", **roles}, output))
+    return max(section.code for section in sections)
+
+
+@with_kubernetes
+async def run_stranded_replays(kube: Kube, name: str, output: str | None, namespace: str) -> int:
+    """Print only the ReplayJobs of a previous primary, and return the exit code."""
+    cluster: Cluster = await get_resource(kube, objects.KIND, namespace, name)
+    handovers = [handover for _, handover in await objects.list_handovers(kube, cluster)]
+    if (handover := next((each for each in handovers if each.stage == HandoverStage.PROMOTED), None)) is None:
+        fail(
+            f"no standby has replaced {name}. Use --replays with the cluster that was the primary before the promotion"
+        )
+    replays = await _build_replays(kube, cluster, handover)
+    if output == "json":
+        print(format_output({"apiVersion": "v1", "kind": "List", "items": replays}, output))
+    else:
+        print(format_documents(replays), end="")
+    if not replays:
+        print_note(handover.message)
+    return _check_completeness(handover)
+
+
+def _label_lines(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
+    return [("" if number else label, line) for number, line in enumerate(lines)]
+
+
+def _show_standby(
+    cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, summary: StandbySummary
+) -> _StandbySection:
+    stale = objects.explain_stale_status(cluster)
+    is_promoting = standby.promotion is not None or objects.find_requested_promotion(cluster) is not None
+
+    def judge(label: str, blockers: Sequence[str] | None, otherwise: str) -> list[tuple[str, str]]:
+        if stale:
+            return [(label, "unknown, because the status is out of date")]
+        return _label_lines(label, [f"blocked: {blocker}" for blocker in blockers or ()] or [otherwise])
+
+    switchover = "possible"
+    if standby.state is StandbyState.SWITCHING_OVER:
+        switchover = "in progress"
+    elif why := standby.stop_clients_because:
+        switchover = f"possible with --clients-stopped. Sluice can't close the primary, because {why}"
+    fields = [
+        ("Standby", f"{cluster.namespace}/{cluster.name}, id {standby.id}"),
+        ("Out of date", stale),
+        ("State", standby.state.value),
+        ("Promotion", restore.message if is_promoting else None),
+        ("Primary", f"Kafka cluster {standby.primary_kafka_id}"),
+        ("Delay", summary.describe_delay()),
+        ("Records", standby.complete_until and f"complete until {standby.complete_until}"),
+        ("Filling", join_some(standby.filling) if standby.filling else None),
+        ("Groups", standby.groups_time and f"offsets as of {standby.groups_time}"),
+        *judge("Switchover", standby.switchover_blockers, switchover),
+        *judge("Failover", standby.failover_blockers, "possible"),
+        *_label_lines("Warnings", restore.warnings),
+    ]
+    data = {
+        **standby.manifest(),
+        "delaySeconds": summary.delay_seconds,
+        "staleBecause": stale,
+        "canSwitchOver": None if stale else not standby.switchover_blockers,
+        "canFailOver": None if stale else not standby.failover_blockers,
+        "message": restore.message,
+        "warnings": restore.warnings,
+    }
+    is_blocked = bool(standby.switchover_blockers or standby.failover_blockers)
+    return _StandbySection(format_fields(fields), data, INCOMPLETE if stale or is_promoting else int(is_blocked))
+
+
+def _show_promoted(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus) -> _StandbySection:
+    # Removing `restoreFrom` is how a user declares that the previous primary no longer matters.
+    is_tracked = cluster.spec.restore_from is not None
+    previous = standby.previous_primary if is_tracked else None
+    archived = (
+        "has a restore point of this cluster"
+        if standby.has_restore_point
+        else "has no restore point of this cluster yet"
+    )
+    fields = [
+        ("Primary", f"{cluster.namespace}/{cluster.name}, promoted at {restore.completion_time}"),
+        ("Result", restore.message),
+        ("Old primary", previous.message if previous else None),
+        ("Archive", archived if is_tracked else None),
+        *_label_lines("Warnings", restore.warnings),
+    ]
+    text = join_sections(format_fields(fields), _format_stranded(previous.stranded if previous else None))
+    has_problem = previous and (previous.state is PreviousPrimaryState.MAY_BE_OPEN or previous.stranded_offsets)
+    data = {**standby.manifest(), "message": restore.message, "warnings": restore.warnings}
+    return _StandbySection(text, data, 1 if has_problem else 0)
+
+
+async def _show_primary(kube: Kube, cluster: Cluster, archive: Archive, handover: HandoverStatus) -> _StandbySection:
+    is_replaced, replays = handover.stage == HandoverStage.PROMOTED, await _build_replays(kube, cluster, handover)
+    fields = [
+        (
+            "Old primary" if is_replaced else "Primary",
+            f"{cluster.namespace}/{cluster.name}, with Archive {archive.name}",
+        ),
+        ("State", handover.message),
+        ("Standbys", None if is_replaced else ", ".join(handover.standbys)),
+    ]
+    advice = "To copy these records to the new primary, apply the following, which --replays prints on its own:"
+    manifests = f"{advice}\n{format_documents(replays).rstrip()}" if replays else ""
+    text = join_sections(format_fields(fields), _format_stranded(handover.stranded), manifests)
+    code = 0 if handover.stage == HandoverStage.OPEN else INCOMPLETE
+    if is_replaced:
+        code = _check_completeness(handover) or (1 if replays else 0)
+    return _StandbySection(text, {"name": archive.name, **handover.manifest(), "replayJobs": replays}, code)
+
+
+def _format_stranded(ranges: Sequence[StrandedRange] | None) -> str:
+    rows = [(each.topic, each.partition, each.start, each.end - 1) for each in ranges or ()]
+    return format_table(("TOPIC", "PARTITION", "FIRST MISSING", "LAST MISSING"), rows)
+
+
+def _check_completeness(handover: HandoverStatus) -> int:
+    """Print a note if the status doesn't list all stranded offsets, and return the exit code."""
+    if handover.stranded_partitions is None:
+        return print_note("Sluice hasn't counted yet which offsets the new primary is missing", INCOMPLETE)
+    if unlisted := handover.stranded_partitions - len(handover.stranded or ()):
+        message = (
+            f"the status has no room for {format_count(unlisted, 'more partition')} with missing offsets, so these"
+            " ReplayJobs don't copy all missing records"
+        )
+        return print_note(message, INCOMPLETE)
+    return 0
+
+
+async def _build_replays(kube: Kube, cluster: Cluster, handover: HandoverStatus) -> list[dict[str, Any]]:
+    """Find the target by its Kafka id, because in another Kubernetes cluster it may have this cluster's own name."""
+    if not handover.stranded or handover.id is None:
+        return []
+    hidden = "you don't have permission to look for the new primary in other namespaces"
+    targets = [
+        key_of(body)
+        for body in await list_visible(kube, [objects.KIND], cluster.namespace, hidden)
+        if (body.get("status") or {}).get("clusterId") == handover.new_primary_kafka_id
+    ]
+    if not targets:
+        print_note(
+            f"no MessagingCluster here connects to the new primary, Kafka cluster {handover.new_primary_kafka_id}."
+            f" Before you apply the ReplayJobs, create one with spec.external, as {cluster.namespace}/{_NEW_PRIMARY}"
+        )
+    target = min(
+        targets,
+        key=lambda key: (
+            f"{key.namespace}/{key.name}" != handover.new_primary,
+            key.namespace != cluster.namespace,
+            key,
+        ),
+        default=Key(objects.KIND, cluster.namespace, _NEW_PRIMARY),
+    )
+    return build_stranded_replays(
+        handover.stranded, handover.id, source=cluster.key, target=target, compacted=handover.compacted or ()
+    )

@@ -1,0 +1,65 @@
+"""A standby at a glance, from the status of its MessagingCluster."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.standby import PreviousPrimaryState, StandbyState
+from sluice.plan.browse.object_views import JsonView
+from sluice.plan.times import format_duration, format_time
+
+STALE_AFTER: Final = timedelta(minutes=3)
+"""A working operator writes a standby's status several times within this time."""
+
+
+@dataclass(frozen=True)
+class StandbySummary(JsonView):
+    """A standby, or a promoted one.
+
+    Attributes:
+        delay_seconds: as the operator measured it. If the status is ``stale``, the current age of ``complete_until``.
+        measured_at: when the operator measured the delay.
+    """
+
+    state: StandbyState
+    delay_seconds: int | None = None
+    complete_until: datetime | None = None
+    measured_at: datetime | None = None
+    stale: bool = False
+    previous_primary: PreviousPrimaryState | None = None
+
+    def describe_delay(self) -> str:
+        """The delay for the terminal."""
+        if self.delay_seconds is None or self.measured_at is None:
+            return "unknown"
+        delay = format_duration(self.delay_seconds)
+        if self.stale:
+            return f"up to {delay}, because the status hasn't been updated since {format_time(self.measured_at)}"
+        return delay
+
+    def describe(self) -> str:
+        """State and delay in one line."""
+        if self.state is not StandbyState.PROMOTED:
+            return f"{self.state}, delay {self.describe_delay()}"
+        is_closed = self.previous_primary is PreviousPrimaryState.CLOSED
+        return f"{self.state}, and the previous primary {'is closed' if is_closed else 'may still accept writes'}"
+
+
+def summarise_standby(restore: RestoreStatus | None, now: datetime) -> StandbySummary | None:
+    """Summarise ``status.restore``; None unless the cluster is a standby, or was promoted."""
+    if restore is None or restore.standby is None or restore.phase in (RestorePhase.ABANDONED, RestorePhase.REFUSED):
+        return None
+    standby = restore.standby
+    if standby.state is StandbyState.PROMOTED:
+        previous = standby.previous_primary.state if standby.previous_primary else PreviousPrimaryState.MAY_BE_OPEN
+        return StandbySummary(standby.state, previous_primary=previous)
+    if standby.complete_until is None or standby.delay_seconds is None:
+        return StandbySummary(standby.state)
+    complete_until = datetime.fromisoformat(standby.complete_until)
+    measured_at = complete_until + timedelta(seconds=standby.delay_seconds)
+    is_stale = now - measured_at > STALE_AFTER
+    delay = int((now - complete_until).total_seconds()) if is_stale else standby.delay_seconds
+    return StandbySummary(standby.state, delay, complete_until, measured_at, is_stale)

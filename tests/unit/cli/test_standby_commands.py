@@ -1,0 +1,314 @@
+"""``kubectl sluice standby``, with a list of the statuses that the operator reports after a change."""
+
+from __future__ import annotations
+
+import copy
+import json
+import shlex
+from contextlib import asynccontextmanager
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+from sluice.api.base import API_VERSION
+from sluice.api.replay import ReplayJobSpec
+from sluice.api.standby import CANCEL_SWITCHOVER
+from sluice.cli import kubernetes, status
+from sluice.cli.main import app
+from sluice.cli.standby import objects
+from sluice.plan.browse.cluster_view import summarise_cluster
+from sluice.plan.browse.object_views import summarise_object
+from sluice.plan.times import format_time
+
+EXTERNAL = {"external": {"bootstrapServers": ["kafka:9092"]}}
+ARCHIVE = {
+    "clusterRef": {"name": "east"},
+    "topics": {"all": True},
+    "storage": {"url": "s3://acme/main"},
+    "encryption": {"secretName": "root"},
+    "keep": "7d",
+}
+SWITCHOVER = {"mode": "Switchover", "standbyId": "s1"}
+CLOSING = {"stage": "Closing", "message": "closing", "id": "p1", "newPrimary": "ns/west", "newPrimaryKafkaId": "W"}
+STRANDED = CLOSING | {
+    "stage": "Promoted",
+    "strandedOffsets": 3,
+    "strandedPartitions": 1,
+    "stranded": [{"topic": "orders", "partition": 2, "start": 7, "end": 10}],
+}
+
+
+def merge(body, patch):
+    for key, value in patch.items():
+        if value is None:
+            body.pop(key, None)
+        elif isinstance(value, dict):
+            merge(body.setdefault(key, {}), value)
+        else:
+            body[key] = value
+
+
+def make_condition(type_="Ready", value="True", reason="Following", message=""):
+    return {"type": type_, "status": value, "reason": reason, "message": message, "lastTransitionTime": ago(0)}
+
+
+def ago(seconds):
+    return format_time(datetime.now(UTC) - timedelta(seconds=seconds))
+
+
+def report(message="following", phase="Running", **standby):
+    return {"status": {"restore": {"phase": phase, "message": message, "planHash": "p1", "standby": standby}}}
+
+
+def promoted(mode="Switchover", **previous):
+    previous = {"state": "Closed", "message": "the previous primary is closed"} | previous
+    return report("it is the primary", "Completed", state="Promoted", promotion=mode, previousPrimary=previous)
+
+
+def request(promote):
+    return {"spec": {"restoreFrom": {"promote": promote}}}
+
+
+class Regions:
+    """The primary ``east`` with its Archive ``main``, and the standby ``west``."""
+
+    def __init__(self):
+        self.objects, self.later, self.patches = {}, [], 0
+        self.add("MessagingCluster", "east", EXTERNAL)
+        self.add("MessagingCluster", "west", EXTERNAL | {"restoreFrom": {"archive": {"name": "own"}, "follow": True}})
+        self.add("Archive", "main", ARCHIVE)
+        self.change(
+            report(id="s1", state="Following", primaryKafkaId="E", timeline=1, completeUntil=ago(40), delaySeconds=9)
+        )
+
+    def add(self, kind, name, spec):
+        metadata = {"name": name, "namespace": "ns", "uid": name, "generation": 1, "creationTimestamp": ago(0)}
+        self.objects[name] = {"apiVersion": API_VERSION, "kind": kind, "metadata": metadata}
+        self.change({"spec": spec, "status": {"conditions": [make_condition()]}}, name)
+
+    def change(self, patch, name="west"):
+        merge(body := self.objects[name], patch)
+        for condition in body["status"]["conditions"]:
+            condition["observedGeneration"] = body["metadata"]["generation"]
+
+    def hand_over(self, handover):
+        self.change({"status": {"handover": handover}}, "main")
+
+    @property
+    def promote(self):
+        return self.objects["west"]["spec"]["restoreFrom"].get("promote")
+
+    async def get(self, _version, _kind, _namespace, name):
+        if self.patches and self.later:
+            self.change(self.later.pop(0), name)
+        return copy.deepcopy(self.objects.get(name))
+
+    async def list(self, _version, kind, _namespace):
+        return [body for body in self.objects.values() if body["kind"] == kind]
+
+    async def patch(self, _version, _kind, _namespace, name, patch):
+        self.patches += 1
+        merge(self.objects[name], patch)
+        self.objects[name]["metadata"]["generation"] += "spec" in patch
+        return copy.deepcopy(self.objects[name])
+
+
+@pytest.fixture
+def regions(monkeypatch):
+    made = Regions()
+
+    @asynccontextmanager
+    async def connect(_):
+        yield made
+
+    monkeypatch.setattr(kubernetes, "open_kubernetes", connect)
+    monkeypatch.setattr(status, "open_kubernetes", connect)
+    monkeypatch.setattr(objects, "POLL_SECONDS", 0)
+    return made
+
+
+def run(line, code=0):
+    result = CliRunner().invoke(app, [*shlex.split(line), "-n", "ns"], catch_exceptions=False)
+    assert result.exit_code == code, result.output
+    return result
+
+
+def test_show_judges_each_kind_of_promotion(regions):
+    assert "Delay:         9s\n" in run("standby show west").stdout
+    regions.change(report(switchoverBlockers=["a replay is running"]))
+    assert "Switchover:    blocked: a replay is running\nFailover:      possible" in run("standby show west", 1).stdout
+    shown = json.loads(run("standby show west -o json", 1).stdout)["standby"]
+    assert (shown["delaySeconds"], shown["canSwitchOver"], shown["canFailOver"]) == (9, False, True)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        report(completeUntil="2020-01-01T00:00:00Z"),
+        {"metadata": {"annotations": {"sluice.dev/paused": "true"}}},
+        {"status": {"conditions": [make_condition("Ready", "False", "KafkaUnreachable")]}},
+    ],
+)
+def test_a_stale_status_promises_nothing_and_prevents_only_a_switchover(regions, change):
+    regions.change(change)
+    assert "possible" not in run("standby show west", 3).stdout
+    run("standby switchover west", 1)
+    assert regions.promote is None
+    run("standby failover west --reason INC-1 --timeout 0", 3)
+    assert regions.promote["mode"] == "Failover"
+
+
+def test_status_and_dashboard_show_a_delay_that_grows_without_the_operator(regions):
+    assert "Standby:       Following, delay 9s\n" in run("status").stdout
+    regions.change(report(completeUntil=ago(7200)))
+    assert "delay up to 2h" in run("status").stdout
+    assert summarise_cluster(regions.objects["west"], datetime.now(UTC)).as_json()["standby"]["delaySeconds"] >= 7200
+
+
+def test_an_object_that_waits_for_the_promotion_is_no_problem(regions):
+    regions.change({"status": {"conditions": [make_condition("Ready", "False", "Standby")]}}, "main")
+    run("status")
+    assert summarise_object(regions.objects["main"], datetime.now(UTC)).troubles == ()
+
+
+def test_a_switchover_prints_each_step_once(regions):
+    regions.later = [report("closing"), report("closing"), report("copying"), promoted()]
+    result = run("standby switchover west")
+    assert result.stderr.splitlines() == ["requested a switchover to west", "closing", "copying"]
+    assert result.stdout.startswith("west: it is the primary\n")
+    assert regions.promote == SWITCHOVER
+
+
+def test_a_blocked_switchover_leaves_no_request_that_would_start_later(regions):
+    regions.change(report(switchoverBlockers=["orders is being filled"], stopClientsBecause="it has no authorizer"))
+    refusal = run("standby switchover west", 1).stderr
+    assert "orders is being filled" in refusal
+    assert "--clients-stopped" in refusal
+    assert not regions.patches
+
+
+def test_stopped_clients_are_confirmed_in_a_waiting_request(regions):
+    regions.change(report(stopClientsBecause="it has no authorizer") | request(SWITCHOVER | {"reason": "move"}))
+    regions.later = [promoted(state="MayBeOpen")]
+    run("standby switchover west --clients-stopped")
+    assert regions.promote == SWITCHOVER | {"reason": "move", "clientsStopped": True}
+
+
+def test_a_dry_run_prints_the_field_for_git(regions):
+    assert yaml.safe_load(run("standby switchover west --dry-run").stdout) == request(SWITCHOVER)
+    assert not regions.patches
+
+
+def test_repeating_the_command_keeps_the_request_and_its_approvals(regions):
+    regions.change(request(SWITCHOVER) | report(state="SwitchingOver", switchoverBlockers=["it is behind"]))
+    assert "but it continues" in run("standby switchover west --reason other --timeout 0", 3).stderr
+    assert not regions.patches
+
+
+def test_a_request_for_an_earlier_standby_is_replaced(regions):
+    regions.change(request({"mode": "Failover", "standbyId": "s0", "reason": "last year"}))
+    run("standby switchover west --timeout 0", 3)
+    assert regions.promote == SWITCHOVER
+
+
+def test_a_failover_replaces_a_blocked_switchover_but_not_the_reverse(regions):
+    stalled = [make_condition("Ready", "False"), make_condition("Stalled", message="the primary is down")]
+    regions.change(request(SWITCHOVER | {"clientsStopped": True}) | {"status": {"conditions": stalled}})
+    assert "the primary is down" in run("standby switchover west", 1).stderr
+    run("standby failover west --reason INC-1 --timeout 0", 3)
+    run("standby switchover west --timeout 0", 1)
+    assert regions.promote == {"mode": "Failover", "standbyId": "s1", "reason": "INC-1"}
+
+
+@pytest.mark.parametrize("flags", ["", "--reason ' '", f"--reason {'x' * 501}"], ids=["none", "blank", "long"])
+def test_a_failover_needs_a_usable_reason(regions, flags):
+    run(f"standby failover west {flags}", 2)
+    assert not regions.patches
+
+
+@pytest.mark.parametrize(
+    ("end", "code"), [(promoted("Failover"), 3), (promoted(strandedOffsets=2), 3), (request(None), 1)]
+)
+def test_less_than_a_switchover_is_no_success(regions, end, code):
+    regions.later = [end]
+    run("standby switchover west", code)
+
+
+def test_a_failover_that_was_allowed_to_skip_a_topic_is_incomplete(regions):
+    regions.change({"spec": {"restoreFrom": {"allowMissing": ["topics/clicks"]}}})
+    regions.later = [promoted("Failover")]
+    assert "allowMissing" in run("standby failover west --reason INC-1", 3).stderr
+
+
+def test_a_promotion_explains_its_approval_and_waits_for_it(regions):
+    regions.later = [report(phase="AwaitingApproval"), promoted("Failover")]
+    assert "restore approve west --plan p1 -n ns" in run("standby failover west --reason INC-1").stderr
+
+
+def test_an_approver_learns_which_promotion_they_have_approved(regions):
+    regions.change(request(SWITCHOVER) | report(phase="AwaitingApproval"))
+    assert "current switchover plan" in run("restore approve west --plan p0", 1).stderr
+    assert "the switchover (plan p1) is approved" in run("restore approve west --plan p1").stdout
+
+
+@pytest.mark.parametrize("verb", ["show", "switchover", "failover --reason INC-1", "cancel", "show --replays"])
+def test_an_ordinary_cluster_is_left_alone(regions, verb):
+    run(f"standby {verb} east", 1)
+    assert not regions.patches
+
+
+def test_a_cluster_that_was_promoted_and_then_replaced_is_not_called_the_primary(regions):
+    regions.change(promoted())
+    run("standby switchover west")
+    regions.change({"status": {"conditions": [make_condition("Ready", "False", "Demoted")]}})
+    assert "create a new standby" in run("standby switchover west", 1).stderr
+
+
+@pytest.mark.parametrize(
+    ("later", "code"), [([report(state="Following", promotion=None)], 0), ([promoted()], 1), ([], 3)]
+)
+def test_cancelling_on_the_standby_reports_what_came_of_it(regions, later, code):
+    regions.change(request(SWITCHOVER) | report(state="SwitchingOver", promotion="Switchover"))
+    regions.later = list(later)
+    run(f"standby cancel west --timeout {60 if later else 0}", code)
+    assert regions.promote is None
+
+
+@pytest.mark.parametrize(
+    ("later", "code"), [({"stage": "Open", "id": None}, 0), (STRANDED, 1), ({"id": "p2"}, 1), ({}, 3)]
+)
+def test_cancelling_on_the_primary_reports_what_came_of_it(regions, later, code):
+    regions.hand_over(CLOSING)
+    run("standby cancel east --dry-run")
+    assert not regions.patches
+    regions.later = [{"status": {"handover": later}}]
+    run(f"standby cancel east --timeout {60 if later else 0}", code)
+    assert regions.objects["main"]["metadata"]["annotations"] == {CANCEL_SWITCHOVER: "p1"}
+
+
+def test_a_previous_primary_that_may_be_open_is_a_problem_until_restore_from_is_removed(regions):
+    regions.change(promoted("Failover", state="MayBeOpen"))
+    run("standby show west", 1)
+    regions.change({"spec": {"restoreFrom": None}})
+    run("standby show west")
+
+
+def test_stranded_records_are_replayed_to_the_cluster_with_the_new_primarys_kafka_id(regions):
+    regions.hand_over(STRANDED | {"newPrimary": "ns/east", "compacted": ["orders"]})
+    shown = run("standby show east", 1)
+    assert ["orders", "2", "7", "9"] in [line.split() for line in shown.stdout.splitlines()]
+    assert "name: new-primary" in shown.stdout
+    assert "spec.external" in shown.stderr
+    regions.change({"status": {"clusterId": "W"}})
+    spec = yaml.safe_load(run("standby show east --replays").stdout)["spec"]
+    assert ReplayJobSpec.model_validate(spec).ordering == "SkipSuperseded"
+    assert spec["target"]["clusterRef"]["name"] == "west"
+
+
+@pytest.mark.parametrize("handover", [CLOSING | {"stage": "Promoted"}, STRANDED | {"strandedPartitions": 9000}])
+def test_stranded_offsets_that_are_uncounted_or_unlisted_make_the_result_incomplete(regions, handover):
+    regions.hand_over(handover)
+    run("standby show east", 3)
+    run("standby show east --replays", 3)
