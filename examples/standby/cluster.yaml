@@ -1,0 +1,16 @@
+# A standby. Apply this directory in the second region, as docs/guides/standby.md describes.
+apiVersion: sluice.dev/v1alpha1
+kind: MessagingCluster
+metadata:
+  name: demo
+  namespace: kafka
+spec:
+  nodePools:
+    - name: nodes
+      roles: [controller, broker]
+      replicas: 3
+      storage: {size: 100Gi}
+  keys: {}  # lets the standby carry out the primary's revocations
+  restoreFrom:
+    archive: {name: main}
+    follow: true
