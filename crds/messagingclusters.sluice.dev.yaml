@@ -2951,9 +2951,9 @@ spec:
                     type: array
                     description: Confirms a restore without records that are missing from the archive. Copy the entries from
                       `status.restore.missing`. An entry identifies the missing offsets of a restore point (`offsets/…`),
-                      a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). For a switchover, `topics/<name>`
-                      identifies a topic that isn't archived and remains on the primary. Entries apply to nothing else, and
-                      intact objects are always restored, so the list can remain in Git.
+                      a damaged object, or all damaged packs of one day (`packs/2027-01-31/`). On a standby, `topics/<name>`
+                      allows a switchover without that unarchived topic, or a failover before that topic is filled. Entries
+                      apply to nothing else, and intact objects are always restored, so the list can remain in Git.
                   parallelism:
                     description: Number of workers. Changes have no effect after the restore has started.
                     maximum: 32
@@ -4442,6 +4442,12 @@ spec:
                         - Switchover
                         - Failover
                         type: string
+                      incomplete:
+                        items:
+                          type: string
+                        type: array
+                        description: After the promotion, the first 100 topics that may also be missing records from before
+                          `completeUntil`.
                       previousPrimary:
                         description: After the promotion, the state of the cluster that was the primary.
                         properties:

@@ -367,6 +367,10 @@ class HandoverStatus(Model):
         default=None,
         description="After the promotion, the number of offsets that the new primary doesn't have, including transaction markers and aborted records. Not set until Sluice has counted them.",
     )
+    may_have_more: bool | None = Field(
+        default=None,
+        description="True if the new primary may be missing further records, for example because this cluster is still open. `message` explains why.",
+    )
     stranded_partitions: int | None = Field(default=None, description="Number of partitions with such offsets.")
     stranded: list[StrandedRange] | None = Field(
         default=None, description="These offsets, with one range for each partition. The list is truncated at 500 kB."

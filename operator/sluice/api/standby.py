@@ -17,7 +17,7 @@ MOST_LISTED: Final = 100
 
 
 class PromotionMode(StrEnum):
-    """How a standby becomes the primary."""
+    """The way in which a standby becomes the primary."""
 
     SWITCHOVER = "Switchover"
     FAILOVER = "Failover"
@@ -135,6 +135,10 @@ class StandbyStatus(Model):
     )
     promotion: PromotionMode | None = Field(
         default=None, description="The kind of promotion that is in progress, or that has finished."
+    )
+    incomplete: list[str] | None = Field(
+        default=None,
+        description=f"After the promotion, the first {MOST_LISTED} topics that may also be missing records from before `completeUntil`.",
     )
     previous_primary: PreviousPrimary | None = Field(
         default=None, description="After the promotion, the state of the cluster that was the primary."

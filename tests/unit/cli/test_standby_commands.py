@@ -236,10 +236,16 @@ def test_less_than_a_switchover_is_no_success(regions, end, code):
     run("standby switchover west", code)
 
 
-def test_a_failover_that_was_allowed_to_skip_a_topic_is_incomplete(regions):
-    regions.change({"spec": {"restoreFrom": {"allowMissing": ["topics/clicks"]}}})
-    regions.later = [promoted("Failover")]
-    assert "allowMissing" in run("standby failover west --reason INC-1", 3).stderr
+def test_a_failover_that_has_skipped_a_topic_is_incomplete(regions):
+    regions.later = [
+        report("it is the primary", "Completed", state="Promoted", promotion="Failover", incomplete=["clicks"])
+    ]
+    assert "missing records of topic clicks" in run("standby failover west --reason INC-1", 3).stderr
+
+
+def test_a_previous_primary_that_may_have_further_records_is_a_problem(regions):
+    regions.hand_over(STRANDED | {"stranded": [], "strandedOffsets": 0, "strandedPartitions": 0, "mayHaveMore": True})
+    run("standby show east", 1)
 
 
 def test_a_promotion_explains_its_approval_and_waits_for_it(regions):

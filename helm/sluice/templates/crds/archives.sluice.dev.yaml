@@ -1090,6 +1090,10 @@ spec:
                     description: After the promotion, the number of offsets that the new primary doesn't have, including transaction
                       markers and aborted records. Not set until Sluice has counted them.
                     format: int64
+                  mayHaveMore:
+                    type: boolean
+                    description: True if the new primary may be missing further records, for example because this cluster
+                      is still open. `message` explains why.
                   strandedPartitions:
                     type: integer
                     description: Number of partitions with such offsets.

@@ -20,6 +20,7 @@ from sluice.cli.progress import ProgressBar
 from sluice.cli.standby import objects
 from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.kube.client import Kube
+from sluice.plan.text import name_items
 from sluice.plan.times import format_duration
 
 _SPEC_SECONDS: Final = 15
@@ -191,12 +192,12 @@ def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
 
 
 def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, wanted: PromotionMode) -> int:
-    name, source, previous = cluster.name, cluster.spec.restore_from, standby.previous_primary
+    name, previous = cluster.name, standby.previous_primary
     print_lines(f"{name}: {restore.message}", *([previous.message] if previous else []))
     for warning in restore.warnings:
         print_note(f"warning: {warning}")
-    if source is not None and source.allow_missing:
-        return print_note(f"{name} may be missing the records that spec.restoreFrom.allowMissing lists", INCOMPLETE)
+    if standby.incomplete:
+        return print_note(f"{name} may be missing records of {name_items('topic', standby.incomplete)}", INCOMPLETE)
     if wanted is PromotionMode.FAILOVER:
         return 0
     if standby.promotion is PromotionMode.FAILOVER:

@@ -169,7 +169,7 @@ async def _show_primary(kube: Kube, cluster: Cluster, archive: Archive, handover
     text = join_sections(format_fields(fields), _format_stranded(handover.stranded), manifests)
     code = 0 if handover.stage == HandoverStage.OPEN else INCOMPLETE
     if is_replaced:
-        code = _check_completeness(handover) or (1 if replays else 0)
+        code = _check_completeness(handover) or (1 if replays or handover.may_have_more else 0)
     return _StandbySection(text, {"name": archive.name, **handover.manifest(), "replayJobs": replays}, code)
 
 

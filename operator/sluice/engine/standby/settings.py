@@ -15,7 +15,7 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.internal_topic_settings import IN_SYNC
 from sluice.plan.kafka_types import TopicDescription
-from sluice.plan.restore.targets import warn_of_settings
+from sluice.plan.restore.targets import BATCH_LIMIT, warn_of_settings
 from sluice.plan.standby.topics import list_standby_settings
 
 _EVERY: Final = timedelta(minutes=5)
@@ -34,8 +34,9 @@ async def _read_defaults(admin: KafkaAdmin) -> dict[str, str]:
     """A default that remains unknown counts as different from the primary's, which is the safe side."""
     config = (await admin.describe_topic_configs({RECORD_TOPIC: None})).get(RECORD_TOPIC, {})
     defaults = {key: setting.value for key, setting in config.items() if not setting.overridden}
-    with suppress(KafkaRefusedError):  # that topic has a policy of its own, and some services hide their brokers
+    with suppress(KafkaRefusedError):  # that topic sets these two itself, and some services hide their brokers
         defaults[CLEANUP_POLICY] = await admin.describe_broker_value("log.cleanup.policy")
+        defaults[BATCH_LIMIT] = await admin.describe_broker_value("message.max.bytes")
     return {key: value for key, value in defaults.items() if value is not None}
 
 

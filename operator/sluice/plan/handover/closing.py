@@ -100,7 +100,8 @@ def decide_closing(seen: ClosingObservation, now: datetime, *, uses_acls: bool) 
     """Decide how to continue. Reads are allowed again if the archive writer has more to fetch."""
     quiet = now - seen.logs.since
     denies_reads = uses_acls and seen.is_archived and (seen.denies_reads or quiet >= QUIET)
-    advice = "If this continues, stop the clients that are " + ("super users" if uses_acls else "still running")
+    clients = "super users" if uses_acls else "still running"
+    advice = f"If this takes more than a minute, stop the clients that are {clients}"
     if quiet < QUIET and seen.logs.changed:
         waits_for = f"waiting for the last writes to {name_items('topic', seen.logs.changed)}. {advice}"
     elif quiet < QUIET:

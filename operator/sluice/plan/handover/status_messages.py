@@ -30,6 +30,7 @@ def build_handover_status(handover: Handover, detail: str = "", compacted: Seque
         new_primary=request.cluster if request else None,
         new_primary_kafka_id=request.kafka_id if request else None,
         stranded_offsets=sum(each.end - each.start for each in ranges) if loss else None,
+        may_have_more=bool(loss and (handover.incomplete or not loss.is_closed or not loss.is_compared)) or None,
         stranded_partitions=len(ranges) if loss else None,
         stranded=[StrandedRange(**each._asdict()) for each in ranges[:fitting]] or None,
         compacted=sorted({each.topic for each in ranges[:fitting]}.intersection(compacted)) or None,

@@ -1,4 +1,4 @@
-"""How much of the primary a standby has, judged by its workers' positions."""
+"""The part of the primary that a standby has, judged by its workers' positions."""
 
 from __future__ import annotations
 

@@ -129,6 +129,7 @@ def report_standby_end(
         "completion_time": format_time(now),
         "warnings": list(warnings),
     }
+    status = update_standby(status, incomplete=list(incomplete[:MOST_LISTED]) or None)
     return status.model_copy(update=result if mode else result | {"standby": None})
 
 
@@ -141,7 +142,7 @@ def describe_previous_primary(loss: LossReport | None, *, was_closed: bool) -> P
     else:
         why = "Sluice can't close it with ACLs" if loss else "its operator hasn't confirmed that it is closed"
         message = f"the previous primary may still accept writes, because {why}. Make sure that no client uses it"
-        message += ". When it is gone for good, remove spec.restoreFrom to end this warning"
+        message += ". If it will never return, remove spec.restoreFrom to end this warning"
     if loss is None:
         return PreviousPrimary(state=state, message=message)
     if offsets := sum(span.end - span.start for span in loss.stranded):
@@ -150,6 +151,8 @@ def describe_previous_primary(loss: LossReport | None, *, was_closed: bool) -> P
             f". It has {format_count(offsets, 'offset')} of {names} that the promotion didn't copy. To get the"
             " ReplayJobs that copy them, run kubectl sluice standby show for that cluster"
         )
+    if not loss.is_compared:
+        message += ". Sluice couldn't check whether its logs have changed at offsets that the standby had copied"
     stranded = [StrandedRange(**span._asdict()) for span in loss.stranded[:MOST_LISTED]]
     return PreviousPrimary(state=state, message=message, stranded_offsets=offsets, stranded=stranded or None)
 

@@ -1,4 +1,4 @@
-"""Which topics a standby needs, with which settings, and when it has to fill one again.
+"""The topics that a standby needs, their settings, and the reasons to fill one again.
 
 A standby is only a cache of the archive. So there is one solution for a topic that has stopped being a true copy:
 delete it, and copy it again from the newest restore point. This is called a *refill*.
