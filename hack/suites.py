@@ -95,6 +95,7 @@ SIMULATION: Final = Suite(
         "tests/unit/bench/test_histories_of_benchmarks.py",
         "tests/unit/engine/",
         "tests/unit/simulation/",
+        "tests/unit/worker/standby/",
         "tests/unit/worker/test_faults.py",
     ),
     sources=(),
@@ -271,6 +272,15 @@ SUITES: Final = (
             *_package("*archive*", "*restore*"),
             *("*/support/object_store.py", "tests/support/azurite/*", "tests/support/vault.py"),
             *("demo/*", "examples/disaster/*"),
+        ),
+    ),
+    Suite(
+        "standby",
+        minutes=18,
+        tests=_integration("standby/"),
+        sources=(
+            *_package("*standby*", "*handover*", "*restore*", "journal/offset_map.py", "worker/archiver/*"),
+            *("*/support/region*", "*/support/played_kubelet.py"),
         ),
     ),
     Suite(

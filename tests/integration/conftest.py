@@ -46,6 +46,8 @@ TOGETHER: Final = {
 }
 """Files with servers that no others need. One of pytest's workers runs each group, so that these start once."""
 LONGEST: Final = (
+    "standby/test_promotions.py",
+    "standby/test_following.py",
     "replay workers",
     "cluster/test_broker_fencing.py",
     "user/test_logins.py",

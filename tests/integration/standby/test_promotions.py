@@ -1,0 +1,276 @@
+"""Switchovers and failovers between real brokers, with an operator for each side.
+
+Most tests share one archive. Each of them starts with the primary that the previous test has left, and a standby.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+import yaml
+from confluent_kafka import KafkaError, KafkaException, Producer
+
+from e2e.support import kafka as clients
+from e2e.support.checker import by_partition, check
+from e2e.support.cluster import numbered
+from e2e.support.region_clients import RegionClients, count_violations
+from e2e.support.waiting import PATIENCE
+from sluice.api.objects import key_of
+from tests.integration.support.regions import Region, Regions, open_regions
+from tests.integration.support.world import CLUSTER, Body
+from tests.support.object_store import S3Server
+from tests.support.processes import free_port
+from tests.support.relay import Relay
+
+pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(1400)]
+
+BUSY, QUIET, STRANDED = "shop-busy", "shop-quiet", "shop-stranded"
+"""Topics, and groups of the same names."""
+History = list[RegionClients]
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def started(kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Regions]:
+    async with open_regions(kubeconfig, s3, tmp_path_factory.mktemp("promotions")) as regions:
+        for topic, partitions in {BUSY: 3, QUIET: 1, STRANDED: 2}.items():
+            await regions.primary.create_topic(topic, partitions)
+        await regions.primary.write(QUIET, range(100))
+        await regions.primary.commit(QUIET, QUIET, 42)
+        await regions.start_standby()
+        yield regions
+
+
+@pytest_asyncio.fixture(loop_scope="module")
+async def regions(started: Regions) -> Regions:
+    await ensure_standby(started)
+    return started
+
+
+@pytest.fixture(scope="module")
+def history() -> History:
+    """All clients that have used the busy topic."""
+    return []
+
+
+async def ensure_standby(regions: Regions) -> None:
+    if (await regions.standby.read_standby()).get("state") != "Following":
+        await regions.start_standby()
+    await regions.wait_for_standby(lambda status: not status.get("switchoverBlockers"), "nothing blocks a switchover")
+
+
+async def wait_for_handover(regions: Regions, region: Region, **expected: object) -> Body:
+    async def read() -> Body | None:
+        handover = (await region.world.status(region.archive)).get("handover", {})
+        return handover if expected.items() <= handover.items() else None
+
+    return dict(await regions.wait(read, f"the Archive reports {expected}"))
+
+
+async def wait_for_previous_primary(regions: Regions, **expected: object) -> Body:
+    async def read() -> Body | None:
+        previous = (await regions.primary.read_standby()).get("previousPrimary", {})
+        return previous if expected.items() <= previous.items() else None
+
+    return dict(await regions.wait(read, f"the new primary reports {expected}"))
+
+
+@asynccontextmanager
+async def run_clients(regions: Regions, history: History) -> AsyncIterator[dict[Region, RegionClients]]:
+    """Run the application in both regions, and finally check the primary's topic against the complete history."""
+    both = {
+        region: RegionClients(await region.read_client_config(), f"{region.name}.{len(history)}", BUSY, BUSY)
+        for region in (regions.primary, regions.standby)
+    }
+    try:
+        with both[regions.primary] as old, both[regions.standby] as new:
+            await regions.wait(lambda: old.is_working() and new.errors, "only the primary accepts the clients")
+            yield both
+            last = both[regions.primary]
+            await regions.wait(last.is_working, "the clients work on the primary")
+            last.lags = False
+            await asyncio.to_thread(last.stop_producing)
+            await regions.wait(last.has_caught_up, "the group has read everything")
+    finally:
+        history += [one for one in both.values() if one.acknowledged]
+    violations = count_violations(history, await regions.primary.read(BUSY))
+    assert not any(violations.values()), violations
+    assert [read.value for read in await regions.primary.read(QUIET)] == [record.value for record in numbered(100)]
+    assert await regions.primary.read_next(QUIET, QUIET) == b"42"
+
+
+def begin_transaction(config: clients.Config, topic: str) -> Producer:
+    producer = Producer(config | {"transactional.id": topic, "transaction.timeout.ms": 900_000, "log_level": 0})
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    producer.produce(topic, b"in a transaction")
+    producer.flush(PATIENCE)
+    return producer
+
+
+async def test_a_cancelled_switchover_opens_the_primary_again_and_never_opens_the_standby(
+    regions: Regions, history: History
+) -> None:
+    primary, standby = regions.primary, regions.standby
+    async with run_clients(regions, history) as both:
+        await standby.kubelet.stop()  # without its worker, the standby can't finish
+        await regions.request_promotion("Switchover")
+        await wait_for_handover(regions, primary, stage="Closed")
+        await regions.wait(lambda: both[primary].errors["TOPIC_AUTHORIZATION_FAILED"], "the primary rejects writes")
+        written = len(both[primary].acknowledged)
+
+        await standby.patch_cluster({"restoreFrom": {"promote": None}})
+        await wait_for_handover(regions, primary, stage="Open")
+        standby.kubelet.start()
+        await regions.wait(lambda: len(both[primary].acknowledged) > written, "the primary accepts writes again")
+    assert (both[standby].acknowledged, both[standby].consumed) == ([], [])
+    await regions.wait_for_state("Following")
+    await regions.wait_for_copy(BUSY, "a switchover was cancelled")
+
+
+async def test_a_switchover_under_load_loses_nothing_and_aborts_an_open_transaction(
+    regions: Regions, history: History
+) -> None:
+    old, new = regions.primary, regions.standby
+    async with run_clients(regions, history) as both:
+        unfinished = await asyncio.to_thread(begin_transaction, both[old].config, QUIET)
+        await new.run_command("standby", "switchover", CLUSTER)
+        await regions.finish_promotion()
+        with pytest.raises(KafkaException):
+            await asyncio.to_thread(unfinished.commit_transaction, PATIENCE)
+    own = both[new].name.encode()
+    copied = [read for read in await new.read(BUSY) if not (read.value or b"").startswith(own)]
+    check(by_partition(copied), by_partition(await old.read(BUSY)), "a switchover under load")
+    await wait_for_previous_primary(regions, state="Closed", strandedOffsets=0)
+
+    async def has_finished() -> bool:
+        ready = [(await region.world.condition(region.world.cluster))[0] for region in (old, new)]
+        return ready == ["False", "True"] and bool((await new.read_standby()).get("hasRestorePoint"))
+
+    await regions.wait(has_finished, "only the new primary is ready, and it has a restore point")
+    config = (await new.world.admin.describe_topic_configs({BUSY: None}))[BUSY]
+    assert not [key for key, setting in config.items() if setting.overridden]
+
+
+async def test_the_old_primary_rejects_a_running_producer_whose_bootstrap_address_has_moved(regions: Regions) -> None:
+    old, new = regions.primary, regions.standby
+    with Relay(free_port(), old.kafka.nodes[0].ports["TLS"]) as dns:
+        address = {"bootstrap.servers": f"127.0.0.1:{dns.port}", "log_level": 0}
+        producer = Producer(await old.read_client_config() | address)
+
+        def send(value: bytes) -> int | None:
+            errors: list[KafkaError | None] = []
+            producer.produce(STRANDED, value, on_delivery=lambda error, _: errors.append(error))
+            producer.flush(PATIENCE)
+            return None if errors[0] is None else errors[0].code()
+
+        assert await asyncio.to_thread(send, b"before") is None
+        await regions.request_promotion("Switchover")
+        await regions.finish_promotion()
+        dns.server = new.kafka.nodes[0].ports["TLS"]
+        dns.lose()
+        assert await asyncio.to_thread(send, b"after") == KafkaError.TOPIC_AUTHORIZATION_FAILED
+    for region in (old, new):
+        assert {b"before", b"after"} & {read.value for read in await region.read(STRANDED)} == {b"before"}
+
+
+async def test_nothing_loops_or_doubles_after_switching_there_and_back_twice_with_killed_processes(
+    regions: Regions, history: History
+) -> None:
+    # The switchovers of the tests above are included. The fourth one ends the fourth archive generation.
+    generation = 0
+    while generation < 4:
+        await ensure_standby(regions)
+        async with run_clients(regions, history) as both:
+            errors = both[regions.primary].errors
+            errors.clear()
+            await regions.request_promotion("Switchover")
+            await regions.wait(errors.total, "the primary is closing")
+            victim = regions.standby if generation % 2 else regions.primary
+            victim.kubelet.kill_pods()
+            victim.start_operator()
+            generation = (await regions.finish_promotion())["timeline"]
+    topics = await regions.primary.world.admin.describe_topics()
+    assert {name for name in topics if not name.startswith(("sluice-", "__"))} == {BUSY, QUIET, STRANDED}
+
+
+async def test_after_a_failover_the_old_primary_is_closed_and_the_printed_replay_copies_what_it_alone_has(
+    regions: Regions,
+) -> None:
+    old, new = regions.primary, regions.standby
+    await old.write(STRANDED, range(100))
+    await regions.wait_for_restore_point()
+    archived, starts = by_partition(await old.read(STRANDED)), clients.end_offsets(old.super_user, STRANDED)
+    await old.kubelet.stop()
+    await old.write(STRANDED, range(100, 130))
+    await old.fail()
+
+    await new.run_command("standby", "failover", CLUSTER, "--reason", "INC-4711")
+    await regions.finish_promotion()
+    await wait_for_previous_primary(regions, state="MayBeOpen")
+    check(by_partition(await new.read(STRANDED)), archived, "a failover")
+    assert await new.read_next(QUIET, QUIET) == b"42"
+
+    await old.recover()
+    previous = await wait_for_previous_primary(regions, state="Closed", strandedOffsets=30)
+    ends = clients.end_offsets(old.super_user, STRANDED)
+    ranges = [{"topic": STRANDED, "partition": n, "start": starts[n], "end": ends[n]} for n in sorted(ends)]
+    assert previous["stranded"] == (await wait_for_handover(regions, old, strandedOffsets=30))["stranded"] == ranges
+    with pytest.raises(clients.ProduceError, match=r"(?i)authorization"):
+        await asyncio.to_thread(clients.produce, await old.read_client_config(), STRANDED, numbered(1))
+
+    # A replay needs an operator that can reach both clusters.
+    new.kill_operator()
+    await new.patch_cluster({"allowedNamespaces": [old.world.namespace]})
+    old.start_operator(new)
+    (printed,) = yaml.safe_load_all(await old.run_command("standby", "show", CLUSTER, "--replays"))
+    replay, status = key_of(await old.world.as_user.create(printed)), {}
+
+    async def is_completed() -> bool:
+        status.update(await old.world.status(replay))
+        return status.get("phase") == "Completed"
+
+    await regions.wait(is_completed, lambda: f"the replay is completed: {status}")
+    old.kill_operator()
+    new.start_operator()
+    check(by_partition(await new.read(STRANDED)), by_partition(await old.read(STRANDED)), "stranded by a failover")
+
+
+async def test_moving_in_from_a_kafka_cluster_without_acls_waits_for_stopped_clients_and_open_transactions(
+    kubeconfig: Path, s3: S3Server, tmp_path: Path
+) -> None:
+    async with open_regions(kubeconfig, s3, tmp_path, external=True) as regions:
+        old = regions.primary
+        await old.create_topic(QUIET)
+        await old.write(QUIET, range(100))
+        await regions.start_standby()
+        new = regions.standby
+        status = await regions.wait_for_standby(lambda now: now.get("stopClientsBecause"), "clients have to be stopped")
+        assert "authorizer" in status["stopClientsBecause"]
+
+        async def is_refused() -> bool:
+            message = (await new.world.status(new.world.cluster))["restore"]["message"]
+            return "clientsStopped" in message and (await new.world.condition(new.world.cluster))[1] == "RestoreBlocked"
+
+        await regions.request_promotion("Switchover")
+        await regions.wait(is_refused, "the switchover requires clientsStopped")
+
+        async def waits_for_transaction() -> bool:
+            return "transaction" in (await wait_for_handover(regions, old, stage="Closing"))["message"]
+
+        await old.write(QUIET, range(100, 120))
+        await old.commit(QUIET, QUIET, 110)
+        forgotten = await asyncio.to_thread(begin_transaction, old.super_user, QUIET)
+        await regions.request_promotion("Switchover", clientsStopped=True)
+        await regions.wait(waits_for_transaction, "the primary reports the open transaction")
+        await asyncio.to_thread(forgotten.commit_transaction, PATIENCE)
+        await regions.finish_promotion()
+        check(by_partition(await new.read(QUIET)), by_partition(await old.read(QUIET)), "moved from an open cluster")
+        assert await new.read_next(QUIET, QUIET) == b"110"
+
+        await old.write(QUIET, range(120, 125))
+        await wait_for_previous_primary(regions, state="MayBeOpen", strandedOffsets=5)

@@ -1,0 +1,53 @@
+"""The operator's process for managed clusters whose Kafka nodes aren't pods, but already run on loopback.
+
+Only the steps that create and restart nodes are left out. With the argument ``--quick``, the intervals that a standby
+waits for are shorter.
+"""
+
+from __future__ import annotations
+
+import sys
+from contextlib import ExitStack
+from datetime import timedelta
+from functools import partial
+from typing import Final
+from unittest.mock import patch
+
+from sluice.api.objects import Cluster
+from sluice.engine.cluster.reconciler import ClusterReconciler
+from sluice.engine.cluster.status import READY_AGAIN
+from sluice.engine.handover.closed_cluster import show_closure
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.kafka_clients import KafkaClients
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.handlers.process import run_until_signal
+from sluice.kafka.settings import ConnectionSettings
+from sluice.worker.archiver.assignment import WriterAssignment
+
+_QUICK: Final = {
+    "sluice.engine.archive.writer.WriterAssignment": partial(WriterAssignment, commit_seconds=3.0),
+    "sluice.engine.standby.reconciler._GROUPS_EVERY": timedelta(seconds=5),
+}
+
+
+async def _reconcile_without_nodes(self: ClusterReconciler, cluster: Cluster) -> Outcome:
+    admin = await self._context.clusters.admin_of(cluster.key)
+    kafka_id = (await admin.describe_cluster()).cluster_id
+    ready = conditions.ready_conditions(cluster, self._context.clock())
+    status = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": ready})
+    status = await show_closure(self._context, cluster, await self._restores.add_restore(cluster, status))
+    await conditions.write_status(self._context, cluster, status)
+    return Outcome(READY_AGAIN)
+
+
+async def _read_loopback_settings(self: KafkaClients, cluster: Cluster) -> ConnectionSettings:
+    return ConnectionSettings(((await self._secret(cluster, f"{cluster.name}-operator", "address"))["address"],))
+
+
+if __name__ == "__main__":
+    with ExitStack() as stack:
+        stack.enter_context(patch.object(ClusterReconciler, "_reconcile_managed", _reconcile_without_nodes))
+        stack.enter_context(patch.object(KafkaClients, "_read_own_settings", _read_loopback_settings))
+        for name, value in _QUICK.items() if "--quick" in sys.argv else ():
+            stack.enter_context(patch(name, value))
+        sys.exit(run_until_signal())
