@@ -26,6 +26,11 @@ from tests.support.processes import Process, free_port
 
 MIRRORMAKER: Final = "4.3.1"
 _BATCHES: Final[Mapping[str, object]] = {"linger.ms": 50, "batch.size": 1_000_000}
+FAST_CONSUMER: Final[Mapping[str, object]] = {
+    "source.consumer.max.poll.records": 10_000,
+    "source.consumer.fetch.max.bytes": 64 * 1024 * 1024,
+    "source.consumer.max.partition.fetch.bytes": 8 * 1024 * 1024,
+}
 _TIMEOUT: Final = 600
 
 
@@ -72,14 +77,8 @@ def mirrormaker(bootstrap: str, source: str, target: str, codec: str) -> Run:
     client = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused"})
     wanted = _records(client, source)
     with tempfile.TemporaryDirectory() as folder:
-        worker, connector = Path(folder) / "worker.properties", Path(folder) / "connector.properties"
-        _write(worker, _worker(bootstrap, Path(folder), codec))
-        _write(connector, _connector(bootstrap, source, target.partition(".")[0]))
-        # The options of Kafka's own script.
-        command = ["java", "-Xms256M", "-Xmx2G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
-        command += ["-Djava.awt.headless=true", f"-Dlog4j2.configurationFile={LOG4J}", "-cp", f"{connect_jars()}/*"]
-        command += ["org.apache.kafka.connect.cli.ConnectStandalone", str(worker), str(connector)]
-        process = Process(command, Path(folder) / "log")
+        worker = build_worker_settings(bootstrap, Path(folder)) | build_fast_producer_settings(codec)
+        process = start_connect(Path(folder), worker, _connector(bootstrap, source, target.partition(".")[0]))
 
         def copied(count: int) -> bool:
             if not process.running:
@@ -101,14 +100,21 @@ def _records(client: Consumer, topic: str) -> int:
     return sum(client.get_watermark_offsets(place, timeout=30)[1] for place in places)
 
 
-def _worker(bootstrap: str, folder: Path, codec: str) -> dict[str, object]:
+def start_connect(folder: Path, worker: Mapping[str, object], *connectors: Mapping[str, object]) -> Process:
+    """Start a standalone Connect worker with these connectors, and with the JVM options of Kafka's own script."""
+    command = ["java", "-Xms256M", "-Xmx2G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"]
+    command += ["-Djava.awt.headless=true", f"-Dlog4j2.configurationFile={LOG4J}", "-cp", f"{connect_jars()}/*"]
+    command.append("org.apache.kafka.connect.cli.ConnectStandalone")
+    for number, properties in enumerate((worker, *connectors)):
+        file = folder / f"{number}.properties"
+        file.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
+        command.append(str(file))
+    return Process(command, folder / "log")
+
+
+def build_worker_settings(bootstrap: str, folder: Path) -> dict[str, object]:
+    """The settings that a Connect worker needs to write unchanged records to ``bootstrap``."""
     raw = "org.apache.kafka.connect.converters.ByteArrayConverter"
-    producer: dict[str, object] = {
-        **_BATCHES,
-        "compression.type": codec,
-        "max.request.size": MAX_BATCH,
-        "buffer.memory": 128 * 1024 * 1024,
-    }
     return {
         "bootstrap.servers": bootstrap,
         "key.converter": raw,
@@ -116,16 +122,21 @@ def _worker(bootstrap: str, folder: Path, codec: str) -> dict[str, object]:
         "header.converter": raw,
         "offset.storage.file.filename": folder / "offsets",
         "listeners": f"http://127.0.0.1:{free_port()}",
-        **{f"producer.{name}": value for name, value in producer.items()},
     }
+
+
+def build_fast_producer_settings(codec: str) -> dict[str, object]:
+    """The settings of a Connect worker for large, compressed batches."""
+    producer: dict[str, object] = {
+        **_BATCHES,
+        "compression.type": codec,
+        "max.request.size": MAX_BATCH,
+        "buffer.memory": 128 * 1024 * 1024,
+    }
+    return {f"producer.{name}": value for name, value in producer.items()}
 
 
 def _connector(bootstrap: str, source: str, alias: str) -> dict[str, object]:
-    consumer = {
-        "max.poll.records": 10_000,
-        "fetch.max.bytes": 64 * 1024 * 1024,
-        "max.partition.fetch.bytes": 8 * 1024 * 1024,
-    }
     return {
         "name": "mirror",
         "connector.class": "org.apache.kafka.connect.mirror.MirrorSourceConnector",
@@ -136,17 +147,13 @@ def _connector(bootstrap: str, source: str, alias: str) -> dict[str, object]:
         "target.cluster.bootstrap.servers": bootstrap,
         "topics": source,
         "replication.factor": 1,
-        **{f"source.consumer.{name}": value for name, value in consumer.items()},
+        **FAST_CONSUMER,
         # It copies, and does nothing else.
         "emit.offset-syncs.enabled": "false",
         "refresh.topics.enabled": "false",
         "sync.topic.acls.enabled": "false",
         "sync.topic.configs.enabled": "false",
     }
-
-
-def _write(file: Path, properties: dict[str, object]) -> None:
-    file.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
 
 
 def connect_jars() -> Path:

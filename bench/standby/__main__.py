@@ -1,0 +1,98 @@
+"""``python -m bench.standby``: a standby's speed, delay, switchovers and failovers, compared with MirrorMaker 2.
+
+The exit code is 1 if a figure misses its goal.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import json
+import random
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from rich.console import Console
+
+from bench.common import keep_part, print_figures
+from bench.replay.peers import connect_jars
+from bench.standby import copying, promotions
+from bench.standby.contestants import CONTESTANTS, SLUICE, SharedServers, open_copy, start_shared_servers
+from bench.standby.results import compute_figures, list_missed
+
+RESULTS: Final = Path(__file__).parents[1] / "results" / "standby.json"
+PARTS: Final = ("catch-up", "delay", "switchovers", "failovers")
+_CATCH_UP_ROUNDS: Final = 3
+
+
+async def _run_rounds(
+    part: str, contestant: str, servers: SharedServers, options: argparse.Namespace
+) -> AsyncIterator[dict[str, Any]]:
+    chance, scale = random.Random(options.seed), options.scale  # noqa: S311 - the moments of faults
+    if part == "catch-up":
+        async with open_copy(contestant, servers) as copy:
+            for _ in range(min(_CATCH_UP_ROUNDS, options.rounds)):
+                yield await copying.measure_catching_up(copy, max(1000, round(3_000_000 * scale)))
+    elif part == "delay":
+        partitions, seconds = max(3, round(1000 * scale)), max(10, round(120 * scale))
+        async with open_copy(contestant, servers, partitions) as copy:
+            yield await asyncio.to_thread(copying.measure_delay, copy, partitions, seconds)
+    elif contestant == SLUICE:
+        promote = promotions.switch_standbys if part == "switchovers" else promotions.fail_primaries
+        async for result in promote(servers, options.rounds, chance):
+            yield result
+    else:
+        for _ in range(min(options.peer_rounds, options.rounds)):
+            async with open_copy(contestant, servers) as copy:
+                if part == "switchovers":
+                    yield await promotions.switch_mirrormaker(copy, contestant, chance)
+                else:
+                    yield await promotions.fail_mirrormakers_source(copy, chance)
+
+
+async def _measure(servers: SharedServers, options: argparse.Namespace, console: Console) -> None:
+    for part in options.only or PARTS:
+        kept = json.loads(options.output.read_text()) if options.output.exists() else {}
+        measured = kept.get(part, {}).get("measured", {})
+        for contestant in options.contestant or CONTESTANTS:
+            measured[contestant] = []
+            async for result in _run_rounds(part, contestant, servers, options):
+                console.print(f"{part}, {contestant}: {json.dumps(result)}", markup=False)
+                measured[contestant].append(result)
+                keep_part(options.output, part, compute_figures(part, measured), measured)
+
+
+def _parse_options(arguments: Sequence[str] | None) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m bench.standby", description=__doc__)
+    parser.add_argument(
+        "--only", action="append", choices=PARTS, help="measure this part, and keep the others' results"
+    )
+    parser.add_argument("--contestant", action="append", choices=CONTESTANTS, help="likewise for a contestant")
+    parser.add_argument("--scale", type=float, default=1.0, help="share of the records and partitions, for a trial")
+    parser.add_argument("--rounds", type=int, default=20, help="number of switchovers, and of failovers")
+    parser.add_argument("--peer-rounds", type=int, default=3, help="the same for each setup of MirrorMaker")
+    parser.add_argument("--seed", type=int, default=1, help="seed for the moments at which processes are killed")
+    parser.add_argument("--output", type=Path, default=RESULTS)
+    options = parser.parse_args(arguments)
+    if min(options.scale, options.rounds, options.peer_rounds) <= 0:
+        parser.error("--scale, --rounds and --peer-rounds must be above 0")
+    if options.scale != 1 and options.output == RESULTS:
+        parser.error("--scale needs another --output, because only measurements of the full size are kept")
+    return options
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Measure the parts, and write the file after each round."""
+    options, console = _parse_options(arguments), Console(highlight=False, soft_wrap=True)
+    if options.contestant != [SLUICE]:
+        connect_jars()
+    with start_shared_servers() as servers:
+        asyncio.run(_measure(servers, options, console))
+    figures = json.loads(options.output.read_text())["figures"]
+    print_figures(console, figures, missed := list_missed(figures), options.output)
+    return int(bool(missed))
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

@@ -1,0 +1,54 @@
+"""The figures that follow from the measured rounds, and their goals."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from statistics import median
+from typing import Any, Final
+
+from bench.standby.contestants import SLUICE, TUNED_PEER
+
+AT_LEAST: Final = {"switchovers": 20, "failovers": 20, "catch_up_vs_mirrormaker": 2}
+AT_MOST: Final = {
+    "violations": 0,
+    "switchover_gap_s": 30,
+    "failover_loss_s": 15,
+    "standby_delay_p99_s": 20,
+    "cpu_vs_mirrormaker": 0.25,
+}
+Rounds = Sequence[Mapping[str, Any]]
+
+
+def compute_figures(part: str, measured: Mapping[str, Rounds]) -> dict[str, float]:
+    """The figures of one part, from each contestant's rounds. A peer's figures start with its name."""
+    own = {contestant: _summarize(part, rounds) for contestant, rounds in measured.items()}
+    figures = {
+        name if contestant == SLUICE else f"{contestant.replace('-', '_')}_{name}": value
+        for contestant, summary in own.items()
+        for name, value in summary.items()
+    }
+    if part == "catch-up" and {SLUICE, TUNED_PEER} <= own.keys():
+        figures["catch_up_vs_mirrormaker"] = own[TUNED_PEER]["catch_up_s"] / own[SLUICE]["catch_up_s"]
+        figures["cpu_vs_mirrormaker"] = own[SLUICE]["catch_up_cpu_s"] / own[TUNED_PEER]["catch_up_cpu_s"]
+    return {name: round(value, 3) for name, value in figures.items()}
+
+
+def _summarize(part: str, rounds: Rounds) -> dict[str, float]:
+    def collect(key: str) -> list[Any]:
+        return [one[key] for one in rounds]
+
+    if part == "switchovers":
+        violations = sum(sum(counts.values()) for counts in collect("violations"))
+        return {"switchovers": len(rounds), "violations": violations, "switchover_gap_s": median(collect("gap_s"))}
+    if part == "failovers":
+        return {"failovers": len(rounds), "failover_loss_s": max(collect("loss_s"))}
+    if part == "delay":
+        return {"standby_delay_p99_s": max(collect("p99_s"))}
+    return {"catch_up_s": median(collect("seconds")), "catch_up_cpu_s": median(collect("cpu_seconds"))}
+
+
+def list_missed(figures: Mapping[str, float]) -> list[str]:
+    """The figures that miss their goals."""
+    return [
+        name for name, value in figures.items() if not AT_LEAST.get(name, value) <= value <= AT_MOST.get(name, value)
+    ]

@@ -1,0 +1,24 @@
+"""The figures of the standby's benchmark."""
+
+from bench.standby.results import compute_figures, list_missed
+
+
+def test_only_sluices_figures_have_goals() -> None:
+    rounds = [{"gap_s": gap, "violations": {"lost": 1, "repeated": 2}} for gap in (10, 20, 90)]
+    figures = compute_figures("switchovers", {"sluice": rounds, "mirrormaker-tuned": rounds[2:]})
+    assert (figures["violations"], figures["switchover_gap_s"]) == (9, 20)
+    assert figures["mirrormaker_tuned_switchover_gap_s"] == 90
+    assert list_missed(figures) == ["switchovers", "violations"]
+
+
+def test_the_worst_failover_counts() -> None:
+    figures = compute_figures("failovers", {"sluice": [{"loss_s": 1}] * 19 + [{"loss_s": 16}]})
+    assert list_missed(figures) == ["failover_loss_s"]
+
+
+def test_catching_up_is_compared_with_the_tuned_peer() -> None:
+    costs = {"sluice": (5, 4), "mirrormaker": (50, 80), "mirrormaker-tuned": (15, 20)}
+    measured = {name: [{"seconds": seconds, "cpu_seconds": cpu}] for name, (seconds, cpu) in costs.items()}
+    figures = compute_figures("catch-up", measured)
+    assert (figures["catch_up_vs_mirrormaker"], figures["cpu_vs_mirrormaker"]) == (3, 0.2)
+    assert not list_missed(figures)
