@@ -10,7 +10,8 @@ and printed as a story that runs as a test::
         simulation.faults.skip(time="8d")
 
 =================  =====================================================================================
-``simulation.py``  `Simulation`: what subjects use to act, to let time pass, and to see what users saw
+``simulation.py``  `Simulation`: what subjects use to let time pass, and to report a broken promise
+``region.py``      `Region`: a Kubernetes cluster with its operator, in which users act and read
 ``subject.py``     `Subject` and `action`: how acts and checks are declared
 ``subjects/``      acts and checks, by subject; checks come from the manual, and import nothing of ``plan``
 ``themes.py``      the subjects that run together

@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
+import gc
 import itertools
 import json
 from collections import Counter, defaultdict
@@ -161,8 +162,10 @@ class JobController:
     async def run(self):
         stop_watching = self._server.watch(lambda *_: self._changed.set(), kinds=("Job", "Pod"))
         try:
-            # A worker that freezes the collector would keep this history in memory for ever.
-            with patch.object(process, "gc", SimpleNamespace(freeze=lambda: None)):
+            # A worker that freezes the collector would keep this history in memory for ever. Only the first
+            # controller patches it, because several controllers end in any order.
+            without_freezing = patch.object(process, "gc", SimpleNamespace(freeze=lambda: None))
+            with without_freezing if process.gc is gc else contextlib.nullcontext():
                 while True:
                     await self._changed.wait()
                     self._changed.clear()

@@ -12,7 +12,7 @@ from tests.simulation.subject import Subject, action
 from tests.simulation.themes import COMMON, THEMES
 from tests.support.docs import ROOT
 
-_HISTORIES = {"topics": 4, "retention": 6, "users": 4, "archives disasters": 2, "production": 4}
+_HISTORIES = {"topics": 4, "retention": 6, "users": 4, "archives disasters": 2, "production": 4, "standby": 1}
 _OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).split()]
 """They cost more, and get one history each. They share a process, whose start costs more than a history."""
 
@@ -22,6 +22,8 @@ _OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).
 def test_drawn_histories_break_no_promise(themes, count):
     # In a process of its own, which fixes the order of sets.
     command = [sys.executable, "-m", "tests.simulation", "--json", f"--histories={count}", "--theme", *themes.split()]
+    if themes == "standby":  # a complete history with two operators costs too much
+        command.append("--acts=3")
     ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert ended.stdout, ended.stderr
     result = json.loads(ended.stdout.splitlines()[-1])

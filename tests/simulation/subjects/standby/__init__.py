@@ -1,0 +1,22 @@
+"""A primary and its standby, each with a Kubernetes cluster and an operator of its own. They share only a bucket.
+
+=================  ============================================================================================
+``sites.py``       the regions, their manifests, and their ways to the bucket
+``clients.py``     producers and groups, which use whichever cluster lets them in
+``comparison.py``  the differences between two Kafka clusters, from their journals alone
+``following.py``   the promises of a standby that follows
+``changes.py``     topics, settings, holds, Erasures, revocations, and days in which records expire
+``outages.py``     killed operators and workers, and outages of the bucket, of brokers and of a region
+``promotions.py``  switchovers, cancellations, failovers, and the way back
+``stranded.py``    the previous primary after a failover
+=================  ============================================================================================
+"""
+
+from tests.simulation.subjects.standby.changes import PrimaryChanges
+from tests.simulation.subjects.standby.clients import MovingClients
+from tests.simulation.subjects.standby.following import Following
+from tests.simulation.subjects.standby.outages import SiteOutages
+from tests.simulation.subjects.standby.promotions import Promotions
+from tests.simulation.subjects.standby.sites import Sites
+
+STANDBY = (Sites, MovingClients, SiteOutages, PrimaryChanges, Following, Promotions)

@@ -1,0 +1,167 @@
+"""The differences between a primary and its standby, from the journals of the two Kafka clusters alone.
+
+Each method whose name starts with ``find`` yields pairs of a broken promise and its details.
+"""
+
+import math
+from itertools import pairwise
+
+from tests.simulation.subjects.archives.model import list_values_between, read_content
+from tests.simulation.subjects.standby.clients import GROUPS
+
+_ONCE = "a standby has only committed records, unchanged, once and in order"
+_SAME_RECORD = "a group continues at the record where it committed"
+_POLICY = "cleanup.policy"
+_OWN_SETTINGS = (_POLICY, "retention.", "message.timestamp.", "max.message.bytes")
+"""The settings in which a standby differs until its promotion."""
+
+
+def is_present(written):
+    return written.removed == written.lost == math.inf
+
+
+class PartitionComparison:
+    """One partition of two `TopicHistory`. ``copies`` has the standby's `WrittenRecord` for each of the primary's."""
+
+    def __init__(self, source, target, index, erased):
+        self._source, self._target, self._index = source, target, index
+        self._erased = {key for name, key in erased if name == source.name}
+        self.place, self._name = (source.name, index), f"{source.name}-{index}"
+        self._originals = source.list_committed(index)
+        by_content = {read_content(one.record): one for one in self._originals}
+        written = target.list_committed(index) if target else []
+        self._pairs = [(by_content.get(read_content(copy.record)), copy) for copy in written]
+        self.copies = {original: copy for original, copy in self._pairs if original}
+
+    def find_wrong_copies(self):
+        for original, copy in self._pairs:
+            if original is None:
+                yield _ONCE, f"{self._name} has {copy}, which the primary hasn't committed there"
+                return
+        for (first, _), (second, copy) in pairwise(self._pairs):
+            if first.record.appended > second.record.appended or (
+                first.lost == math.inf and first.record.offset >= second.record.offset
+            ):
+                yield _ONCE, f"{self._name} has {second} after {first}, as {copy}"
+
+    def list_missing(self):
+        """The primary's records that the standby doesn't have, except those that compaction may remove."""
+        is_compacted = "compact" in self._source.topic.setting(_POLICY)
+        latest = {one.record.key: one for one in self._originals}
+        missing = []
+        for one in filter(is_present, self._originals):
+            key, copy = one.record.key, self.copies.get(one)
+            is_obsolete = key is None or latest[key] is not one or (one.record.value is None and not self._has_key(key))
+            if not (copy and is_present(copy)) and key not in self._erased and not (is_compacted and is_obsolete):
+                missing.append(one)
+        return missing
+
+    def find_missing(self, check, is_due=lambda _: True):
+        if missing := list(filter(is_due, self.list_missing())):
+            causes = {self.copies[one].cause if one in self.copies else "never copied" for one in missing}
+            yield check, f"{self._name} is missing {len(missing)} records ({sorted(causes)}), first {missing[0]}"
+
+    def find_stale_values(self):
+        latest = {original.record.key: original for original, copy in self.copies.items() if is_present(copy)}
+        for key, one in latest.items():
+            if key is not None and one.record.value is not None and one.cause == "compaction":
+                yield "a deleted or replaced value doesn't return", f"{self._name} ends with {one}"
+        for original, copy in self.copies.items():
+            if is_present(copy) and original.lost < math.inf:
+                yield "a standby drops records that the primary has replaced", f"{self._name} has {original}"
+
+    def find_erased(self, hidden):
+        for copy in filter(is_present, self.copies.values()):
+            if (self._source.name, copy.record.key) in hidden and copy.record.value is not None:
+                yield "an erased key leaves the standby", f"{self._name} has {copy}"
+
+    def find_surplus(self):
+        """A topic that is no longer compacted may get records back from the archive that its cleaner had removed."""
+        is_compacted = "compact" in self._source.topic.setting(_POLICY)
+        for original, copy in self.copies.items():
+            is_excused = original.cause == "compaction" and not (is_compacted and original.record.value is not None)
+            if is_present(copy) and not is_present(original) and not is_excused:
+                yield "a standby is no larger than its primary", f"{self._name} has {original} ({original.cause})"
+
+    def find_wrong_offsets(self, since):
+        """Each group must be where it was on the primary at some time from ``since`` on."""
+        for group in GROUPS if self._target and self._index < len(self._target.topic.partitions) else ():
+            candidates = list_values_between(self._source.offsets[group, self._index], since, math.inf)
+            _, after = self._target.offsets[group, self._index][-1]
+            if not any(self._is_translation(before, after) for before in candidates):
+                offsets = [(one.record.offset, copy.record.offset) for one, copy in self.copies.items()]
+                starts = [one.topic.partitions[self._index].start for one in (self._source, self._target)]
+                yield _SAME_RECORD, f"{group} in {self._name}: {candidates} became {after}; {starts=}, {offsets=}"
+
+    def _is_translation(self, before, after):
+        if before is None or after is None:
+            return before is after
+        old, new = (one.topic.partitions[self._index] for one in (self._source, self._target))
+        if after > new.end or (after < new.start and before >= old.start):
+            return False
+        return all(
+            (original.record.offset >= before) == (copy.record.offset >= after)
+            for original, copy in self.copies.items()
+            if is_present(copy) and original.lost == math.inf and original.record.offset >= old.start
+        )
+
+    def _has_key(self, key):
+        return any(copy.record.key == key and is_present(copy) for copy in self.copies.values())
+
+
+class ClusterComparison:
+    """The two clusters at one moment.
+
+    Attributes:
+        partitions: those of the primary. A standby's topic that stems from an earlier topic counts as absent.
+        outdated: the partitions of such topics, compared with the earlier topics.
+    """
+
+    def __init__(self, simulation):
+        self._sites, erased = simulation.sites, simulation.changes.erased
+        primary, standby, history = self._sites.primary, self._sites.standby, self._sites.history
+        targets = (history.find(standby.kafka, name) for name in standby.list_topics())
+        self._targets = {self._identify_source(target): target for target in targets}
+        self._sources = [history.find(primary.kafka, name) for name in primary.list_topics()]
+        self.partitions, self.outdated = [], []
+        for source in dict.fromkeys([*self._sources, *self._targets]):
+            for index in range(len(source.topic.partitions)):
+                comparison = PartitionComparison(source, self._targets.get(source), index, erased)
+                (self.partitions if source in self._sources else self.outdated).append(comparison)
+
+    def list_followed_topics(self):
+        return [source.name for source in self._sources if source in self._targets]
+
+    def find_wrong_topics(self, *, is_promoted):
+        check = "a standby has the primary's topics, partitions and settings"
+        for source in self._targets:
+            if source not in self._sources:
+                yield check, f"it still has the deleted topic {source.name}"
+        for source in self._sources:
+            if source not in self._targets:
+                yield check, f"it doesn't have {source.name}"
+                continue
+            old, new = source.topic, self._targets[source].topic
+            keys = (
+                old.config | new.config if is_promoted else [k for k in old.config if not k.startswith(_OWN_SETTINGS)]
+            )
+            compacts = {"compact" in topic.setting(_POLICY) for topic in (old, new)}
+            if len(old.partitions) != len(new.partitions):
+                yield check, f"{old.name} has {len(new.partitions)} of {len(old.partitions)} partitions"
+            if len(compacts) > 1 or any(old.config.get(key) != new.config.get(key) for key in keys):
+                yield check, f"{old.name} has {new.config} instead of {old.config}"
+
+    def _identify_source(self, target):
+        """The primary's topic that has the target's first record, or otherwise the last one before the target."""
+        namesakes = [
+            one
+            for one in self._sites.history.topics.values()
+            if one.topic.kafka is self._sites.primary.kafka
+            and one.name == target.name
+            and one.topic.created <= target.topic.created
+        ]
+        for copy in target.list_all()[:1] if len(namesakes) > 1 else ():
+            for source in namesakes:
+                if any(read_content(one.record) == read_content(copy.record) for one in source.list_all()):
+                    return source
+        return namesakes[-1]

@@ -1,0 +1,105 @@
+"""The promises of a standby that follows: what is always true, and what is true once it has had its time."""
+
+from datetime import datetime
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.standby.comparison import ClusterComparison
+from tests.simulation.subjects.standby.sites import APP, PREFIX
+
+_LONGEST_DELAY = 60
+
+
+def read_time(text):
+    return datetime.fromisoformat(text).timestamp()
+
+
+class Following(Subject):
+    """``equal_at`` is the last time at which the standby had everything."""
+
+    name = "following"
+    equal_at, _claim, _has_new_copies = 0.0, None, False
+
+    def prepare(self):
+        self._sites = sites = self.simulation.sites
+        sites.after_change.append(self._note_change)
+        sites.after_status.append(self._check_claim)
+        sites.after_creation.append(self._check_creation)
+
+    def begin(self):
+        self.start_standby()
+
+    def start_standby(self, **fields):
+        sites = self._sites
+        self.simulation.clients.end_transaction()
+        sites.await_ready(sites.primary, ARCHIVE)
+        self.equal_at = 0.0
+        sites.add_standby(**fields)
+        sites.expect("a cluster with follow becomes a standby", lambda: sites.standby.status)
+
+    @action(3, always=True)
+    def catch_up(self):
+        """End all faults. The standby then becomes equal to the primary, without anybody's help."""
+        simulation, sites = self.simulation, self._sites
+        simulation.outages.heal()
+        simulation.clients.end_transaction()
+        since = simulation.now
+        if not sites.wait_patiently(lambda: not any(self._find_differences(since))):
+            check, details = next(self._find_differences(since))
+            simulation.violate(check, f"{details}\n# {sites.describe()}")
+        self.equal_at = simulation.now
+
+    def _find_differences(self, since):
+        simulation, standby = self.simulation, self._sites.standby
+        status = standby.status
+        if status.get("state") != "Following" or not standby.region.is_ready(CLUSTER):
+            yield "a standby follows", status.get("state")
+        comparison = ClusterComparison(simulation)
+        yield from comparison.find_wrong_topics(is_promoted=False)
+        for partition in comparison.partitions:
+            yield from partition.find_missing("a standby receives every record")
+            yield from partition.find_erased(simulation.changes.hidden)
+            yield from partition.find_stale_values()
+            yield from partition.find_surplus()
+            yield from partition.find_wrong_offsets(simulation.now)
+        credentials = standby.read_credentials(APP)
+        if not (credentials and standby.kafka.accepts(credentials.login, credentials.password)):
+            yield "a standby's Users have their Secrets", standby.region.get_condition(APP)
+        until = status.get("completeUntil")
+        if not until or read_time(until) < since or status["delaySeconds"] > _LONGEST_DELAY:
+            yield "a standby reports its delay", until
+        if blockers := status.get("switchoverBlockers") or status.get("failoverBlockers"):
+            yield "a standby that has everything can be promoted", blockers
+
+    def check(self):
+        if self._has_new_copies and self._is_following(self._sites.standby):
+            self._has_new_copies = False
+            comparison = ClusterComparison(self.simulation)
+            for partition in (*comparison.partitions, *comparison.outdated):
+                for breach in partition.find_wrong_copies():
+                    self.simulation.violate(*breach)
+
+    def _is_following(self, site):
+        return site is not None and site is self._sites.standby and not self.simulation.promotions.has_opened
+
+    def _note_change(self, site, change):
+        is_copy = change.kind == "transaction" or (change.kind == "append" and change.subject[0].startswith(PREFIX))
+        self._has_new_copies |= is_copy and site is self._sites.standby
+
+    def _check_claim(self, site):
+        until = site.status.get("completeUntil")
+        if not (self._is_following(site) and until and until != self._claim):
+            return
+        self._claim, comparison, clients = until, ClusterComparison(self.simulation), self.simulation.clients
+        filled = set(comparison.list_followed_topics()).difference(site.status.get("filling") or ())
+        for partition in comparison.partitions:
+            uncopied = [one for one in partition.list_missing() if one not in partition.copies]
+            due = [one for one in uncopied if clients.was_readable(one, read_time(until))]
+            if due and partition.place[0] in filled:
+                details = f"{partition.place} is missing {due[0]} of {site.region.write_date(clients.readable[due[0]])}"
+                self._sites.note_breach("filled topics have all records up to completeUntil", f"{until}: {details}")
+
+    def _check_creation(self, site, name):
+        if self._is_following(site) and not name.startswith("handovers/"):
+            self._sites.note_breach("a standby adds nothing to the archive", name)

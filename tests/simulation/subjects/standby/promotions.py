@@ -1,0 +1,346 @@
+"""Switchovers, cancellations and failovers while clients work. After each promotion, a new standby follows."""
+
+import asyncio
+import re
+from contextlib import suppress
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.standby.clients import TRANSACTIONAL_ID
+from tests.simulation.subjects.standby.comparison import ClusterComparison
+from tests.simulation.subjects.standby.following import read_time
+from tests.simulation.subjects.standby.outages import SIDES
+from tests.simulation.subjects.standby.sites import APP, LEDGER, LEDGER_TOPIC
+from tests.simulation.subjects.standby.stranded import check_stranded_records, replay_stranded_records
+
+_REASON = "INC-4711"
+_STEPS = range(8)
+"""A step is an object that an operator adds to the agreement in the bucket, or a change of the primary's ACLs."""
+_FAULTS = (None, "kill operator", "kill operator", "kill pods", "operator", "bucket", "responses", "broker", "kafka")
+_MOST_PROMOTIONS = 2
+_STATUS_SECONDS = 60
+"""A promoted cluster looks at the bucket so often."""
+_POINT_SECONDS = 12
+"""A restore point may contain offsets of groups that were read so long before its time."""
+
+
+def _may_promote(promotions, **_):
+    return promotions.count < _MOST_PROMOTIONS
+
+
+class Promotions(Subject):
+    """The clusters are compared at the very request with which the standby lets the first client in.
+
+    Attributes:
+        has_opened: whether that has happened.
+        count: the promotions so far.
+    """
+
+    name = "promotions"
+    has_opened = _is_unapproved = _has_super_user = False
+    count = _steps_left = 0
+    _mode = None
+
+    def prepare(self):
+        self._sites, self._step_reached = self.simulation.sites, asyncio.Event()
+        self._sites.after_change.append(self._note_change)
+        self._sites.after_creation.append(lambda _, name: name.startswith("handovers/") and self._count_step())
+
+    @action(
+        2,
+        when=_may_promote,
+        always=True,
+        step=_STEPS,
+        side=SIDES,
+        fault=_FAULTS,
+        writes=(1, 2, 3, 5, 8, 13),
+        twist=(None, None, "approval", "super user", "command"),
+    )
+    def switch_over(self, step=0, side="standby", fault=None, writes=1, twist=None):
+        """The switchover is requested in whatever state the standby is. The fault comes after so many steps."""
+        with self.simulation.clients.keep_busy():
+            self._request_switchover(twist)
+            self._await_steps(step)
+            self._interrupt(side, fault, writes)
+            self._await_promotion()
+        self._check_previous_primary()
+        self._turn_around()
+
+    @action(1.5, step=_STEPS, side=SIDES, writes=(None, None, 1, 2, 3))
+    def cancel_switchover(self, step, side, writes=None):
+        """Git is reverted on the standby's side. On the primary's side, a user cancels for a standby that has died."""
+        simulation, sites = self.simulation, self._sites
+        primary, standby = sites.list_both()
+        with simulation.clients.keep_busy():
+            self._request_switchover()
+            self._await_steps(step)
+            if side == "primary":
+                self._cancel_on_primary()
+            self._write_request(None)
+            self._interrupt("primary", writes and "kill operator", writes)
+            simulation.wait(10)
+            sites.expect("a cancelled switchover leaves one cluster open", self._is_decided)
+        if self.has_opened:
+            self._await_promotion()
+            self._check_previous_primary()
+            self._turn_around()
+            return
+        self._mode = None
+        sites.await_ready(primary, CLUSTER, ARCHIVE)
+        sites.await_ready(standby, CLUSTER)
+
+    @action(
+        2,
+        when=_may_promote,
+        always=True,
+        lost=("region", "region", "bucket", "operator", None),
+        step=(None, None, None, None, *_STEPS[1:5]),
+        writes=(None, None, 1, 2, 3, 5, 8, 13, 21),
+    )
+    def fail_over(self, lost, step=None, writes=None):
+        """The primary loses something, with a ``step`` during a switchover. Its clients write while they can."""
+        simulation, sites = self.simulation, self._sites
+        primary, standby = sites.list_both()
+        with simulation.clients.keep_busy():
+            if step is None:
+                simulation.wait(4)
+            else:
+                self._request_switchover()
+                self._await_steps(step)
+            if lost:
+                simulation.outages.lose(side="primary", part=lost, then=0)
+            simulation.outages.heal_site(standby)
+            self._archived_until = read_time(primary.region.get_status(ARCHIVE)["restorePoint"])
+            self._write_request("Failover")
+            if writes:
+                simulation.outages.kill_after(side="standby", victim="operator", writes=writes, then=0)
+            self._await_promotion()
+            if standby.status["previousPrimary"]["state"] != "MayBeOpen" and primary.allows("Write"):
+                simulation.violate("the new primary reports that the old one may be open", sites.describe())
+            simulation.outages.heal()
+            simulation.wait(5)
+        self._check_previous_primary()
+        replay_stranded_records(simulation)
+        self._turn_around()
+
+    def heal(self):
+        """Every history ends with a switchover, which shows whether the standby was right."""
+        self.simulation.following.catch_up(then=0)
+        with self.simulation.clients.keep_busy():
+            self._request_switchover()
+            self._await_promotion()
+        self._check_previous_primary()
+
+    def check_calm(self):
+        self._check_previous_primary()
+
+    # Requests
+
+    def _request_switchover(self, twist=None):
+        simulation, (primary, standby) = self.simulation, self._sites.list_both()
+        simulation.outages.heal()
+        self._has_super_user, fields = twist == "super user", {}
+        if primary.kind == "unclosable":
+            self._stop_clients()
+            fields = {"clientsStopped": True}
+        if twist == "approval":
+            self._is_unapproved = True
+            standby.region.edit(CLUSTER, {"replayPolicy": {"approvals": 1}})
+        if twist == "command":
+            self._run_switchover_command(*["--clients-stopped"] * len(fields))
+        else:
+            self._write_request("Switchover", **fields)
+        if twist == "approval":
+            self._approve()
+
+    def _run_switchover_command(self, *flags):
+        self.simulation.clients.stop()
+        self.simulation.following.catch_up(then=0)
+        self._mode = "Switchover"
+        arguments = (CLUSTER.name, "-n", CLUSTER.namespace, "--reason", _REASON, *flags)
+        result = self._sites.standby.region.command("standby", "switchover", *arguments, ctrl_c=120)
+        if result.exit_code:
+            self.simulation.violate("the command switches over to a standby that has everything", result.output)
+
+    def _stop_clients(self):
+        """A user first tries it without stopping them."""
+        sites, clients = self._sites, self.simulation.clients
+        sites.expect(
+            "a standby reports that ACLs can't close the primary", lambda: "stopClientsBecause" in sites.standby.status
+        )
+        self._write_request("Switchover")
+        self._mode = None
+        self.simulation.wait(15)
+        clients.stop()
+        clients.end_transaction()
+        clients.leave()
+
+    def _approve(self):
+        sites, standby = self._sites, self._sites.standby
+        sites.expect("a promotion asks for its approvals", lambda: standby.restore["phase"] == "AwaitingApproval")
+        approve = ("restore", "approve", CLUSTER.name, "-n", CLUSTER.namespace)
+        standby.region.command(*approve)  # the requester's own approval doesn't count
+        self.simulation.wait(10)
+        sites.expect("a promotion asks for its approvals", lambda: standby.restore["phase"] == "AwaitingApproval")
+        self._is_unapproved = False
+        standby.region.command(*approve, user="bob")
+
+    def _write_request(self, mode, **fields):
+        standby = self._sites.standby
+        request = mode and {"mode": mode, "standbyId": standby.status["id"], "reason": _REASON, "clientsStopped": None}
+        self._mode = mode or self._mode
+        self.simulation.outages.heal_site(standby)
+        if not standby.region.edit(CLUSTER, {"restoreFrom": {"promote": request and request | fields}}):
+            self.simulation.violate("a valid request is accepted", self.simulation.notices[-1])
+
+    def _cancel_on_primary(self):
+        sites, primary = self._sites, self._sites.primary
+        self.simulation.outages.lose(side="standby", part="region", then=8)
+        if request := self._read_handover().get("id"):
+            primary.region.annotate(ARCHIVE, {"sluice.dev/cancel-switchover": request})
+            sites.expect(
+                "the primary can cancel without the standby",
+                lambda: self._is_primary_open() or self._read_handover()["stage"] == "Promoted",
+            )
+        self.simulation.outages.heal()
+        self.simulation.wait(5)
+
+    def _read_handover(self):
+        return self._sites.primary.region.get_status(ARCHIVE).get("handover") or {}
+
+    def _is_primary_open(self):
+        primary = self._sites.primary
+        return primary.allows("Write") and primary.allows("Read") and self._read_handover().get("stage") == "Open"
+
+    def _is_decided(self):
+        return self.has_opened or (self._is_primary_open() and self._sites.standby.status["state"] == "Following")
+
+    # Faults between the steps
+
+    def _await_steps(self, steps):
+        self._steps_left = steps
+        self._step_reached.clear()
+        for _ in range(12):
+            if self._steps_left > 0 and not self.has_opened:
+                with suppress(TimeoutError):
+                    self.simulation.run(asyncio.wait_for(self._step_reached.wait(), 5))
+                self.simulation.wait(0)
+
+    def _count_step(self):
+        self._steps_left -= 1
+        if self._steps_left == 0:
+            self._step_reached.set()
+
+    def _interrupt(self, side, fault, writes):
+        outages = self.simulation.outages
+        if fault and fault.startswith("kill "):
+            outages.kill_after(side=side, victim=fault.removeprefix("kill "), writes=writes, then=0)
+        elif fault:
+            outages.lose(side=side, part=fault, then=20)
+            outages.heal()
+
+    # Checks
+
+    def _note_change(self, site, change):
+        sites, acl = self._sites, change.after
+        if change.kind != "acl" or sites.standby is None:
+            return
+        if site is sites.standby:
+            if not self.has_opened and (site.allows("Write") or site.allows("Read")):
+                self.has_opened = True
+                for breach in self._find_breaches_at_opening():
+                    sites.note_breach(*breach)
+            return
+        if acl is None and self.has_opened and change.before.permission == "Deny" and change.before.covers(LEDGER):
+            if change.before.operation == "Write" and site.allows("Write") and site.kind != "unclosable":
+                sites.note_breach("the previous primary remains closed", change.before)
+        elif acl and acl.permission == "Deny" and acl.resource in ("Group", "TransactionalId"):
+            sites.note_breach("closing never denies groups or transactional ids", acl)
+        elif acl and acl.permission == "Deny" and acl.covers(LEDGER) and acl.operation in ("Write", "Read"):
+            self._note_closing(acl)
+
+    def _note_closing(self, acl):
+        self._count_step()
+        if self._mode is None or self._is_unapproved:
+            self._sites.note_breach("the primary closes only for an approved promotion", acl)
+        if self._has_super_user and acl.operation == "Read":
+            self._has_super_user = False
+            self.simulation.clients.write(self._sites.primary.kafka.find_partition(LEDGER, 0), [("root", "a value")])
+
+    def _find_breaches_at_opening(self):
+        simulation, primary = self.simulation, self._sites.primary
+        if self._mode is None or self._is_unapproved:
+            yield "a standby opens only for an approved promotion", self._mode
+        comparison, changes = ClusterComparison(simulation), simulation.changes
+        for partition in (*comparison.partitions, *comparison.outdated):
+            yield from partition.find_wrong_copies()
+            yield from partition.find_erased(changes.hidden)
+        if self._sites.standby.status.get("promotion") == self._mode == "Failover":
+            self._safe_until = until = max(self._archived_until, simulation.following.equal_at)
+            for partition in comparison.partitions:
+                if partition.place[0] in comparison.list_followed_topics():
+                    yield from partition.find_missing(
+                        "a failover has all archived records", lambda one: simulation.clients.was_readable(one, until)
+                    )
+                yield from partition.find_wrong_offsets(until - _POINT_SECONDS)
+            return
+        self._safe_until = simulation.now
+        if primary.kind != "unclosable" and (primary.allows("Write") or primary.allows("Read")):
+            yield "in a switchover, the primary closes before the standby opens", primary.kafka.acls
+        if any(
+            one.open
+            for name, one in primary.kafka.transactions.items()
+            if name == TRANSACTIONAL_ID and (one.partitions or one.offsets)
+        ):
+            yield "no transaction can commit on the primary after a switchover", TRANSACTIONAL_ID
+        yield from comparison.find_wrong_topics(is_promoted=True)
+        for partition in comparison.partitions:
+            yield from partition.find_missing("a switchover loses nothing")
+            yield from partition.find_stale_values()
+            yield from partition.find_wrong_offsets(simulation.now)
+
+    def _await_promotion(self):
+        simulation, sites, standby = self.simulation, self._sites, self._sites.standby
+        sites.expect("a promotion ends", lambda: standby.restore["phase"] == "Completed")
+        sites.expect("Users get their ACLs at the promotion", lambda: self.has_opened)
+        sites.await_ready(standby, CLUSTER, ARCHIVE, APP, LEDGER_TOPIC)
+        self.count += 1
+        entries = [one for one in standby.list_audit_entries() if re.search(rf"{_REASON}\b", one)]
+        if not entries:
+            simulation.violate("the audit log has the reason for a promotion", standby.list_audit_entries()[-3:])
+        for leaked, time in simulation.changes.revoked.items():
+            if time < self._safe_until and (principals := leaked.list_principals(standby.region)):
+                simulation.violate("revoked credentials remain revoked after a promotion", principals)
+
+    def _check_previous_primary(self):
+        simulation, sites, (primary, standby) = self.simulation, self._sites, self._sites.list_both()
+        simulation.outages.heal()
+        simulation.skip(_STATUS_SECONDS, looks=1)
+        sites.expect("the archive continues from the new primary", lambda: standby.status.get("hasRestorePoint"))
+        if primary.kind == "unclosable":
+            simulation.clients.end_transaction()
+        else:
+            sites.expect(
+                "the previous primary is closed", lambda: standby.status["previousPrimary"]["state"] == "Closed"
+            )
+            if primary.allows("Write"):
+                simulation.violate("the previous primary is closed", sites.describe())
+            simulation.clients.end_transaction()
+        sites.expect("the previous primary doesn't look healthy", lambda: not primary.region.is_ready(CLUSTER))
+        check_stranded_records(simulation)
+
+    def _turn_around(self):
+        """Every other time, Git reverts the promotion. Otherwise the next standby's manifest still contains it."""
+        simulation, sites = self.simulation, self._sites
+        region = sites.standby.region
+        request = region.get(CLUSTER)["spec"]["restoreFrom"].get("promote")
+        is_reverted = request is None or (simulation.seed + self.count) % 2
+        region.edit(CLUSTER, {"replayPolicy": None, "restoreFrom": {"promote": None if is_reverted else request}})
+        sites.turn_around()
+        self.has_opened, self._mode = False, None
+        simulation.changes.move_to_new_primary()
+        simulation.clients.work(variant=self.count, then=0)
+        simulation.following.start_standby(**({} if is_reverted else {"promote": request}))
+        if not (region.is_ready(CLUSTER) and sites.primary.allows("Write")):
+            simulation.violate("a promotion that remains in Git, or is reverted, does no harm", sites.describe())

@@ -1,0 +1,90 @@
+"""The previous primary reports the offsets that the new primary doesn't have, and a ReplayJob copies them."""
+
+import json
+from collections import Counter
+
+from sluice.api.objects import Key, key_of
+from tests.simulation.subjects.archives.storage import ARCHIVE
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.replays.workers import ENDED
+from tests.simulation.subjects.standby.comparison import ClusterComparison, is_present
+
+_NEW_PRIMARY = Key(CLUSTER.kind, CLUSTER.namespace, "new-primary")
+_COPIED = "the printed ReplayJobs copy each stranded record once"
+_EXACT = "the previous primary reports exactly the records that the new one doesn't have"
+
+
+def check_stranded_records(simulation):
+    sites = simulation.sites
+    if not sites.wait_patiently(lambda: not any(_find_wrong_ranges(simulation))):
+        simulation.violate(_EXACT, f"{next(_find_wrong_ranges(simulation))}\n# {sites.describe()}")
+
+
+def replay_stranded_records(simulation):
+    """Apply the printed ReplayJobs in the old region, which can log in to the new primary only if that is external."""
+    sites, (primary, standby) = simulation.sites, simulation.sites.list_both()
+    region, comparison = primary.region, ClusterComparison(simulation)
+    if standby.kind == "managed" or not standby.status["previousPrimary"].get("stranded"):
+        return
+    _create_missing_partitions(primary, standby)
+    primary.put_secret("sluice-login", {"username": "sluice", "password": "secret"})
+    region.apply(*_NEW_PRIMARY, {"external": standby.region.cluster.spec["external"]})
+    sites.await_ready(primary, _NEW_PRIMARY)
+    printed = region.command("standby", "show", CLUSTER.name, "-n", CLUSTER.namespace, "--replays", "-o", "json")
+    manifests = json.loads(printed.stdout)["items"]
+    if not all(map(region.apply_manifest, manifests)):
+        simulation.violate(_COPIED, simulation.notices[-1])
+    keys = list(map(key_of, manifests))
+    sites.wait_patiently(lambda: all(region.get_status(key).get("phase") in ENDED for key in keys))
+    for key in keys:
+        if region.get_status(key).get("phase") != "Completed":
+            simulation.violate(_COPIED, f"{key}: {region.get_condition(key)}")
+    for partition in comparison.partitions:
+        target = sites.history.find(standby.kafka, partition.place[0])
+        counts = Counter(map(_read_number, target.list_all()))
+        stranded = [one for one in partition.list_missing() if one not in partition.copies]
+        missing = [
+            one
+            for one in stranded
+            if not counts[_read_number(one)] and not _is_superseded(one, target, partition.place[1])
+        ]
+        if missing or max(counts.values(), default=0) > 1:
+            simulation.violate(_COPIED, f"{partition.place} is missing {missing}, and has {counts.most_common(1)}")
+
+
+def _is_superseded(written, target, index):
+    """The manual: in a compacted topic, the replay keeps a value of the same key with an equal or later timestamp."""
+    key, time = written.record.key, written.record.timestamp
+    has_newer = any(one.record.key == key and one.record.timestamp >= time for one in target.list_committed(index))
+    return has_newer and any("compact" in config.get("cleanup.policy", "") for _, config in target.settings)
+
+
+def _read_number(written):
+    return dict(written.record.headers)["number"]
+
+
+def _create_missing_partitions(primary, standby):
+    for old in map(primary.kafka.find_topic, primary.list_topics()):
+        if (new := standby.kafka.topics.get(old.name)) is None:
+            standby.kafka.create_topic(old.name, len(old.partitions), old.config)
+        elif len(new.partitions) < len(old.partitions):
+            standby.kafka.add_partitions(old.name, len(old.partitions))
+
+
+def _find_wrong_ranges(simulation):
+    primary, standby = simulation.sites.list_both()
+    reports = primary.region.get_status(ARCHIVE).get("handover") or {}, standby.status["previousPrimary"]
+    old, new = ((report.get("strandedOffsets"), report.get("stranded") or []) for report in reports)
+    if old != new or old[0] is None:
+        yield f"the clusters report {old} and {new}"
+    ranges = {(one["topic"], one["partition"]): range(one["start"], one["end"]) for one in old[1]}
+    if ranges and standby.status["promotion"] == "Switchover":
+        yield f"a switchover has left {ranges}"
+    for partition in ClusterComparison(simulation).partitions:
+        offsets = ranges.get(partition.place, ())
+        for one in partition.list_missing():
+            if one not in partition.copies and one.record.offset not in offsets:
+                yield f"{partition.place} is missing {one}, which isn't in {offsets}"
+        for one in filter(is_present, partition.copies):
+            if one.record.offset in offsets:
+                yield f"{partition.place} has {one}, which is in {offsets}"

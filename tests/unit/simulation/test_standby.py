@@ -1,0 +1,66 @@
+"""Stories of a standby with two operators, and proofs that the theme's checks notice a standby that is wrong."""
+
+import pytest
+
+from tests.simulation.simulation import Simulation, ViolationError
+from tests.simulation.subjects.standby import STANDBY
+from tests.simulation.subjects.standby.clients import SLOW
+from tests.simulation.subjects.standby.comparison import ClusterComparison
+from tests.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS
+
+EXTERNAL, UNCLOSABLE_PRIMARY, MANAGED_STANDBY = 1, 2, 3
+"""Seeds, by the clusters that they choose."""
+
+
+def test_a_switchover_to_a_managed_cluster_survives_the_death_of_the_closing_operator():
+    with Simulation(STANDBY, MANAGED_STANDBY) as simulation:
+        simulation.promotions.switch_over(step=4, side="primary", fault="kill operator", twist="super user")
+        assert simulation.sites.primary.kind == "managed"
+
+
+def test_a_primary_that_allows_everyone_is_switched_over_only_after_its_clients_have_stopped():
+    with Simulation(STANDBY, UNCLOSABLE_PRIMARY) as simulation:
+        assert simulation.sites.primary.kind == "unclosable"
+        simulation.promotions.switch_over()
+
+
+def test_records_that_a_primary_without_its_bucket_has_accepted_are_reported_and_copied_after_a_failover():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.promotions.fail_over(lost="bucket")
+        assert simulation.sites.primary.status["previousPrimary"]["stranded"]
+
+
+def test_held_records_that_the_standby_has_compacted_without_its_operator_return():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.following.catch_up()
+        simulation.outages.lose(side="standby", part="operator")
+        simulation.changes.hold(name=CUSTOMERS, then=15)
+        assert any(partition.list_missing() for partition in ClusterComparison(simulation).partitions)
+        simulation.following.catch_up()
+
+
+def test_a_standby_that_the_archives_expiry_has_overtaken_is_filled_again():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.following.catch_up()
+        first = simulation.sites.standby.kafka.topics[ORDERS]
+        simulation.outages.lose(side="standby", part="bucket")
+        simulation.changes.pass_days(days=8)
+        simulation.following.catch_up()
+        assert simulation.sites.standby.kafka.topics[ORDERS] is not first
+
+
+def test_the_checks_notice_a_wrong_offset_a_missing_record_and_a_duplicate():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.following.catch_up()
+        kafka = simulation.sites.standby.kafka
+        log = kafka.find_partition(LEDGER, 0)
+        [ledger] = [one for one in ClusterComparison(simulation).partitions if one.place == log.place]
+        first = log.records()[0]
+
+        kafka.commit(SLOW, {log.place: log.end})
+        assert any(ledger.find_wrong_offsets(simulation.now))
+        kafka.delete_records(*log.place, first.offset + 1)
+        assert len(ledger.list_missing()) == 1
+        kafka.produce(*log.place, (first.key, first.value, first.headers, first.timestamp))
+        with pytest.raises(ViolationError, match="once and in order"):
+            simulation.wait(0)
