@@ -75,12 +75,12 @@ class ReadyClusters(KafkaClients):
         super().__init__(world.kube, world.index, lambda _: world.admin)
         self._world = world
 
-    async def connect(self, reference: ClusterReference, namespace: str) -> KafkaAdmin:
+    async def connect(self, reference: ClusterReference, namespace: str, *, allow_standby: bool = False) -> KafkaAdmin:
         """As ``KafkaClients.connect``, for a cluster that has no pods."""
         self.resolve(reference, namespace)
         return self._world.admin
 
-    async def connect_for_cleanup(self, key: Key) -> tuple[Cluster, KafkaAdmin]:
+    async def connect_for_cleanup(self, key: Key, *, allow_standby: bool = False) -> tuple[Cluster, KafkaAdmin]:
         """As ``KafkaClients.connect_for_cleanup``, likewise."""
         return self._get_cluster(key), self._world.admin
 

@@ -138,8 +138,8 @@ async def test_a_class_that_changes_while_sluice_connects_applies_with_its_new_v
 ) -> None:
     connect = world.context.clusters.connect
 
-    async def connect_during_a_change(*given: Any) -> Any:
-        admin = await connect(*given)
+    async def connect_during_a_change(*given: Any, **options: Any) -> Any:
+        admin = await connect(*given, **options)
         classes(world, {"name": "standard", "keep": "90d"})
         return admin
 
