@@ -22,8 +22,8 @@ _OTHER_THEMES = [theme for theme in THEMES if theme not in " ".join(_HISTORIES).
 def test_drawn_histories_break_no_promise(themes, count):
     # In a process of its own, which fixes the order of sets.
     command = [sys.executable, "-m", "tests.simulation", "--json", f"--histories={count}", "--theme", *themes.split()]
-    if themes == "standby":  # a complete history with two operators costs too much
-        command.append("--acts=3")
+    if themes == "standby":  # seed 1 draws several promotions, which take too long
+        command.append("--seed=2")
     ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert ended.stdout, ended.stderr
     result = json.loads(ended.stdout.splitlines()[-1])

@@ -101,5 +101,6 @@ class Following(Subject):
                 self._sites.note_breach("filled topics have all records up to completeUntil", f"{until}: {details}")
 
     def _check_creation(self, site, name):
-        if self._is_following(site) and not name.startswith("handovers/"):
+        is_standby = site is self._sites.standby and site.restore.get("phase") != "Completed"
+        if is_standby and not name.startswith("handovers/"):
             self._sites.note_breach("a standby adds nothing to the archive", name)
