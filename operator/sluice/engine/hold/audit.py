@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, Final
 
 from sluice.api.objects import Cluster, RetentionHold
 from sluice.api.reasons import Reason
+from sluice.engine.runtime.audited_holds import POLICIES
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
@@ -14,8 +14,6 @@ from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.hold.release import HoldEnd
 from sluice.plan.text import name_items
 from sluice.plan.topic.requesters import NOT_RECORDED
-
-_POLICIES: Final = "cleanupPolicies"
 
 
 async def audit_hold_start(context: Context, cluster: Cluster, admin: KafkaAdmin, hold: RetentionHold) -> None:
@@ -29,7 +27,7 @@ async def audit_hold_start(context: Context, cluster: Cluster, admin: KafkaAdmin
     message = f"{by or NOT_RECORDED} holds {name_items('topic', sorted(hold.spec.topics))}{until}: {hold.spec.reason}"
     entry = _audit_entry(hold, AuditFact.HELD, by, message)
     policies = {topic.name: topic.cleanup_policy for topic in hold.status.topics}
-    entry = replace(entry, detail={**entry.detail, _POLICIES: policies})
+    entry = replace(entry, detail={**entry.detail, POLICIES: policies})
     await context.audit.write(
         hold, cluster, admin, [entry], "the topics are held, but the hold isn't recorded in the audit log yet"
     )
@@ -46,27 +44,6 @@ async def audit_hold_end(
     fact = AuditFact.HOLD_EXPIRED if end.reason is Reason.EXPIRED else AuditFact.HOLD_RELEASED
     entry = _audit_entry(hold, fact, end.released.user if end.released else None, end.message)
     await context.audit.write(hold, cluster, admin, [entry], "the topics stay held until their release is recorded")
-
-
-async def read_holds_in_force(context: Context, admin: KafkaAdmin) -> dict[str, list[str]]:
-    """The topics of each hold (namespace/name) that has begun and not ended, according to the audit log.
-
-    Raises:
-        KafkaError: the log can't be read now.
-    """
-    return {entry["job"]: entry["topics"] for entry in await _read_starts(context, admin)}
-
-
-async def read_previous_policies(context: Context, admin: KafkaAdmin) -> dict[str, str]:
-    """The ``cleanup.policy`` that each held topic had before its hold, as far as the audit log records it."""
-    starts = await _read_starts(context, admin)
-    return {name: policy for entry in starts for name, policy in entry.get(_POLICIES, {}).items() if policy}
-
-
-async def _read_starts(context: Context, admin: KafkaAdmin) -> list[dict[str, Any]]:
-    entries = await context.audit.read(admin, (AuditFact.HELD, AuditFact.HOLD_RELEASED, AuditFact.HOLD_EXPIRED))
-    last = {entry["job"]: entry for entry in entries}
-    return [entry for entry in last.values() if entry["fact"] == AuditFact.HELD]
 
 
 def _audit_entry(hold: RetentionHold, fact: AuditFact, by: str | None, message: str) -> AuditEntry:

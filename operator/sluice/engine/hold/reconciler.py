@@ -12,11 +12,12 @@ from typing import Final
 from sluice.api.objects import Cluster, Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY
-from sluice.engine.hold.audit import audit_hold_end, audit_hold_start, read_holds_in_force, read_previous_policies
+from sluice.engine.hold.audit import audit_hold_end, audit_hold_start
 from sluice.engine.hold.deletion_guard import DeletionPolicyGuard
 from sluice.engine.hold.observation import HoldObservation, first_offsets, observe_held_topics
 from sluice.engine.hold.refusal import find_hold_refusal
 from sluice.engine.hold.status import report_hold, report_hold_end, write_hold_memory
+from sluice.engine.runtime.audited_holds import read_holds_in_force, read_previous_policies
 from sluice.engine.runtime.bulk import call_each, cluster_key_of, get_readable
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.deletion import Errors, finalize_resources
@@ -35,7 +36,7 @@ from sluice.plan.hold.steps import HoldMemory, HoldState, HoldStep, has_empty_po
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.read_only import describe_pending_changes, is_read_only, says_read_only
-from sluice.plan.standby.started import get_standby_status
+from sluice.plan.standby.stored_status import get_standby_status
 
 logger = logging.getLogger(__name__)
 

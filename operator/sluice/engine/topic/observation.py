@@ -11,7 +11,7 @@ from sluice.api.objects import Key, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS
 from sluice.concurrent_tasks import iterate_cooperatively
-from sluice.engine.hold.audit import read_holds_in_force
+from sluice.engine.runtime.audited_holds import read_holds_in_force
 from sluice.engine.runtime.bulk import PLANNED_AT_ONCE
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.holds import all_overrides, read_held_topics
@@ -24,7 +24,7 @@ from sluice.plan.hold.steps import has_empty_policy
 from sluice.plan.kafka_types import ClusterDescription, ConfigValue, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.settings.temporary_topic_overrides import OF_PRIMARY_HOLD, OF_UNKNOWN_HOLD, Override
-from sluice.plan.standby.started import get_standby_status
+from sluice.plan.standby.stored_status import get_standby_status
 from sluice.plan.topic.adoption import explain_protected_topic, former_size
 from sluice.plan.topic.changes import (
     ObservedTopic,

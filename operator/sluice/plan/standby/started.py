@@ -3,16 +3,9 @@
 from __future__ import annotations
 
 from sluice.api.objects import Cluster
-from sluice.api.standby import StandbyState, StandbyStatus
+from sluice.api.standby import StandbyState
 from sluice.plan.restore.objects_waiting_for_restore import ENDED, waits_for_restore
-
-
-def get_standby_status(cluster: Cluster) -> StandbyStatus | None:
-    """The status of a cluster that has started as a standby, even if it was promoted or abandoned since."""
-    restore = cluster.status.restore
-    if restore is None or restore.start_time is None or restore.kafka_id != cluster.status.cluster_id:
-        return None
-    return restore.standby
+from sluice.plan.standby.stored_status import get_standby_status
 
 
 def is_standby(cluster: Cluster) -> bool:
