@@ -42,6 +42,7 @@ DIRECTORY: Final = "AAAAAAAAAAAAAAAAAAAAAQ"
 ACL: Final = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", "Allow")
 
 WRITES: Final[dict[str, Callable[[Any], Awaitable[Any]]]] = {
+    "abort_open_transactions": lambda kafka: kafka.abort_open_transactions(),
     "add_voter": lambda kafka: kafka.add_voter(1, DIRECTORY, ("CONTROLLER", "localhost", 9090)),
     "alter_broker_configs": lambda kafka: kafka.alter_broker_configs({"log.retention.ms": "1"}),
     "alter_group_config": lambda kafka: kafka.alter_group_config("readers", {"share.isolation.level": None}),
@@ -109,6 +110,9 @@ def played(client: type) -> Any:
 
         async def each_coordinator(self, keys: Any, kind: Any = None) -> ResultsByKey[str, int]:
             return ResultsByKey(dict.fromkeys(keys, 0))
+
+        async def list_transactions(self, states: Any) -> list[Any]:
+            return [SimpleNamespace(transactional_id="shop", state="Ongoing", coordinator=0)]
 
     return Played(GUARDED)
 
