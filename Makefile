@@ -14,10 +14,10 @@ export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup venv check unit binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
-	e2e test bench docs picture lock generate clean clean-cache
+	demo-switchover e2e test bench docs picture lock generate clean clean-cache
 
 help: ## This list
-	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
+	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-15s %s\n", $$1, $$2 }'
 
 demo: ## From nothing to a first replay of real data, on a local Kubernetes
 	@hack/setup.sh demo
@@ -26,6 +26,10 @@ demo: ## From nothing to a first replay of real data, on a local Kubernetes
 demo-disaster: ## Archive the flights, destroy their cluster, restore it, and check every record
 	@hack/setup.sh demo
 	@$(PYTHON) -m demo disaster
+
+demo-switchover: ## Move a running producer and consumer to a standby cluster, and check every record
+	@hack/setup.sh demo
+	@$(PYTHON) -m demo switchover
 
 demo-down: venv ## Remove everything that the demos made
 	@$(PYTHON) -m demo down

@@ -1,4 +1,4 @@
-"""``python -m demo up | disaster | down``: what ``make demo``, ``make demo-disaster`` and ``make demo-down`` run."""
+"""``python -m demo up | disaster | switchover | down``: what ``make demo`` and the ``make demo-*`` targets run."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Final
 
 from rich.console import Console
 
-from demo import disaster
+from demo import disaster, switchover
 from demo.progress import StepFailedError, Steps
 from demo.quickstart import ROOT
 from demo.run import TOTAL_STEPS, Demo
@@ -20,7 +20,7 @@ from e2e.support import environment
 from hack.cache import locked
 
 LOGS: Final = ROOT / "build" / "demo"
-USAGE: Final = "usage: python -m demo up | disaster | down"
+USAGE: Final = "usage: python -m demo up | disaster | switchover | down"
 
 
 def up(console: Console) -> int:
@@ -33,6 +33,12 @@ def show_disaster(console: Console) -> int:
     """Archive a cluster, destroy it and restore it; exit code 0 if the check finds no difference."""
     steps = Steps(console, disaster.FOLDER, disaster.TOTAL_STEPS)
     return _run_steps(steps, lambda: disaster.run_demo(steps), "`make demo-disaster` begins again")
+
+
+def show_switchover(console: Console) -> int:
+    """Move running clients to a standby; exit code 0 if the check finds no difference."""
+    steps = Steps(console, switchover.FOLDER, switchover.TOTAL_STEPS)
+    return _run_steps(steps, lambda: switchover.run_demo(steps), "`make demo-switchover` begins again")
 
 
 def _run_steps(steps: Steps, run: Callable[[], None], next_run: str) -> int:
@@ -81,8 +87,9 @@ def down(console: Console) -> int:
     try:
         with steps.step("Remove what the demo made") as step:
             step.command(environment.down_command())
-            if disaster.FOLDER.exists():
-                shutil.rmtree(disaster.FOLDER)
+            for folder in (disaster.FOLDER, switchover.FOLDER):
+                if folder.exists():
+                    shutil.rmtree(folder)
     except StepFailedError as error:
         explain(console, error)
         return 1
@@ -102,6 +109,8 @@ def main(arguments: list[str]) -> int:
             return up(console)
         case ["disaster"]:
             return show_disaster(console)
+        case ["switchover"]:
+            return show_switchover(console)
         case ["down"]:
             return down(console)
         case _:

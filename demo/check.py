@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from demo.flights import Event
 from e2e.support.checker import by_partition
 from e2e.support.kafka import Content, Read
+from e2e.support.region_clients import RegionClients, count_violations
 
 
 @dataclass(frozen=True)
@@ -58,6 +59,30 @@ def check_restore(
         *_compare_with_input(expected, restored, "year"),
         _same_order(lost, restored),
         Finding(unread == unread_now, f"the group's position: {position}"),
+    ]
+
+
+def check_switchover(
+    expected: Sequence[Event], before: Sequence[Read], after: Sequence[Read], old: RegionClients, new: RegionClients
+) -> list[Finding]:
+    """Check the new primary's topic. ``before`` is the old primary's topic before the clients started."""
+    flights = [read for read in after if read.headers]  # the running producers set no headers
+    found = count_violations([old, new], after)
+
+    def expect_none(subject: str, *kinds: str) -> Finding:
+        counts = ", ".join(f"{found[kind]:,} {kind}" for kind in kinds)
+        return Finding(not any(found[kind] for kind in kinds), f"{subject}: {counts}")
+
+    written = (
+        f"{len(old.acknowledged):,} records written in the {old.name}, {len(new.acknowledged):,} in the {new.name}"
+    )
+    read = f"{len(old.list_committed()):,} records in the {old.name}, {len(new.list_committed()):,} in the {new.name}"
+    return [
+        *_compare_with_input(expected, flights, "year"),
+        _same_order(before, flights),
+        expect_none(written, "lost", "doubled", "out of order"),
+        expect_none(f"the {old.name} closed before the {new.name} opened", "acknowledged too late"),
+        expect_none(f"the group read {read}", "skipped", "repeated"),
     ]
 
 

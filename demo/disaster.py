@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import base64
+import copy
 import json
 import os
 import re
 import secrets
+import shutil
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -47,17 +49,7 @@ def run_demo(steps: Steps) -> None:
     Raises:
         StepFailedError: one failed.
     """
-    with ThreadPoolExecutor(1) as background:
-        events = background.submit(flights.load)
-        installed = Installation(steps).run()
-        with steps.step("Bucket") as step:
-            step.say("starting SeaweedFS, an S3 server")
-            s3 = deploy_s3(installed)
-            step.result(f"SeaweedFS at {s3.pod_endpoint}, with a namespace and a volume of its own")
-            installed.claim(NAMESPACE)
-            step.say("deleting what an earlier run has left")
-            installed.kubectl.delete("namespace", NAMESPACE, timeout=PATIENCE)
-            disaster = Disaster(steps, installed, s3, events.result(), FOLDER)
+    disaster = prepare_demo(steps, FOLDER, NAMESPACE)
     disaster.create_cluster()
     disaster.confirm_key()
     disaster.produce_and_consume()
@@ -66,8 +58,29 @@ def run_demo(steps: Steps) -> None:
     disaster.restore_cluster()
     disaster.check_records()
     disaster.wait_for_next_timeline()
+    print_next_commands(steps, list_next_commands())
+
+
+def prepare_demo(steps: Steps, folder: Path, *namespaces: str) -> Disaster:
+    """Install Sluice and an S3 server, and delete these namespaces. The cluster will be in the first of them."""
+    with ThreadPoolExecutor(1) as background:
+        events = background.submit(flights.load)
+        installed = Installation(steps).run()
+        with steps.step("Bucket") as step:
+            step.say("starting SeaweedFS, an S3 server")
+            s3 = deploy_s3(installed)
+            step.result(f"SeaweedFS at {s3.pod_endpoint}, with a namespace and a volume of its own")
+            for namespace in namespaces:
+                installed.claim(namespace)
+            step.say("deleting what an earlier run has left")
+            installed.kubectl.delete("namespace", *namespaces, timeout=PATIENCE)
+            return Disaster(steps, installed, s3, events.result(), folder, namespaces[0])
+
+
+def print_next_commands(steps: Steps, commands: Sequence[str]) -> None:
+    """Print commands to try, after the commands that prepare the shell."""
     steps.console.print("\nNext, try:", highlight=False)
-    for line in (*environment.shell_setup(), *list_next_commands()):
+    for line in (*environment.shell_setup(), *commands):
         steps.console.print(f"  {line}", markup=False, highlight=False)
 
 
@@ -117,7 +130,7 @@ class Disaster:
             (self.folder / "root.key").write_text(base64.b64encode(secrets.token_bytes(32)).decode() + "\n")
             credentials = f"AWS_ACCESS_KEY_ID={self.s3.access_key}\nAWS_SECRET_ACCESS_KEY={self.s3.secret_key}\n"
             (self.folder / "bucket.env").write_text(credentials)
-            for line in self._apply("before"):
+            for line in self.apply("before"):
                 step.result(line)
             self._wait_until_ready(step, (("messagingcluster", CLUSTER), *_WAITING))
             step.result(f"Kafka has the cluster id {self.cluster.body()['status']['clusterId']}")
@@ -129,8 +142,18 @@ class Disaster:
             message = condition(waiting, "Ready")["message"]
             step.result(f"the Archive says: {message}")
             (self._fingerprint,) = set(re.findall(r"\b[0-9a-f]{16}\b", message))
-            self._apply("before")
+            self.apply("before")
             step.result(f"the copy is {os.path.relpath(self.folder / 'root.key')}; confirmedCopy: {self._fingerprint}")
+
+    def copy_to(self, namespace: str, cluster_change: Body) -> Disaster:
+        """The same manifests, bucket and root key for another namespace, with an overlay in a subdirectory."""
+        other = copy.copy(self)
+        other.namespace, other.folder = namespace, self.folder / namespace
+        other.cluster_changes = [*self.cluster_changes, cluster_change]
+        other.folder.mkdir(exist_ok=True)
+        for file in ("root.key", "bucket.env"):
+            shutil.copy(self.folder / file, other.folder)
+        return other
 
     def produce_and_consume(self) -> None:
         """Produce the flights, let the group read a third of them, and remember both for the check."""
@@ -175,7 +198,7 @@ class Disaster:
     def restore_cluster(self) -> None:
         """Apply all manifests at once, now with ``restoreFrom``, and wait until the cluster is back."""
         with self.steps.step("Apply all manifests at once, and restore") as step:
-            self._apply("after")
+            self.apply("after")
             step.result(f"kubectl apply -k {os.path.relpath(self.folder)}")
             body = self.space.wait("messagingcluster", CLUSTER, _has_ended, seen=partial(_show_restore, step))
             restore = _get_restore(body)
@@ -207,7 +230,7 @@ class Disaster:
             generation, point = status["timeline"], status["restorePoint"]
             step.result(f"archive generation {generation} follows the new Kafka cluster; restore point {point}")
 
-    def _apply(self, stage: str) -> list[str]:
+    def apply(self, stage: str) -> list[str]:
         """Apply a folder of the example by an overlay, which adds the Secrets and what is special to this run."""
         cluster = [
             {"op": "replace", "path": "/spec/listeners/0/advertisedHost", "value": self.environment.node_address},

@@ -32,7 +32,7 @@ GROUPS = {
     "upgrade": ("upgrade",),  # takes longest of those by themselves, and what runs alone would wait for it
     "trio": ("chaos", "idempotence", "lost_disk", "lost_machine", "node_died", "quickstart", "rolling", "runbooks"),
     "solo": (),
-    "disaster": ("disaster",),
+    "disaster": ("disaster", "switchover"),
     "identity": ("identity", "lost_namespace"),
     "controllers": ("controllers",),
     "zones": ("zones",),

@@ -276,11 +276,11 @@ SUITES: Final = (
     ),
     Suite(
         "standby",
-        minutes=18,
-        tests=_integration("standby/"),
+        minutes=22,
+        tests=(*_integration("standby/"), *_scenarios("test_switchover.py")),
         sources=(
             *_package("*standby*", "*handover*", "*restore*", "journal/offset_map.py", "worker/archiver/*"),
-            *("*/support/region*", "*/support/played_kubelet.py"),
+            *("*/support/region*", "*/support/played_kubelet.py", "demo/*", "examples/disaster/*"),
         ),
     ),
     Suite(
