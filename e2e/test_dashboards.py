@@ -24,6 +24,7 @@ MAY_BE_EMPTY = {
     "Age of the newest restore point",
     "Alerts",
     "Brokers that accept no writes",
+    "Delay of the standby",
     "Replication lag",
     "Time until disks are full",
     "Probe failures",
@@ -31,7 +32,7 @@ MAY_BE_EMPTY = {
     "Positions moved",
     "Replicas to move",
 }
-"""Panels for trouble, followers, Rewinds and Archives, which ``tests/integration/chart/test_dashboards.py`` fills."""
+"""Panels for trouble, followers, Rewinds, Archives and standbys, which the chart's integration test fills."""
 
 
 def _job(node: Body) -> str:
