@@ -4,7 +4,8 @@ Three kinds of tasks run concurrently, and share a `WriterProgress`:
 
 - One task *surveys* Kafka: it reads the partitions, their leaders and their offsets, and proposes a restore point.
 - One task for each broker fetches new records, and with lower priority the bases. It passes them to `PackUploads`.
-- `WriterSession.run` commits at a fixed interval, or as soon as all records of the proposed point are fetched.
+- `WriterSession.run` commits at a fixed interval, as soon as all records of the proposed point are fetched, and after
+  a burst of records.
 
 If a partition or a broker fails, only the affected partitions pause. Any other failure ends the session. The next
 session starts from the last commit in the bucket, so nothing in memory has to be repaired.
@@ -16,6 +17,7 @@ import asyncio
 import contextlib
 import logging
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
@@ -51,6 +53,12 @@ _WAIT_MS: Final = 500
 """For records that are known to exist: a broker may have to get them from remote storage."""
 _BASE_TURN: Final = 4
 """While there is much to follow, one base is fetched after so many other fetches."""
+_BURST_BYTES: Final = 64 * 1024 * 1024
+"""A broker has had a *burst* if it returned so many bytes of new records before the writer caught up with it.
+
+A burst is committed immediately, so that a standby can start to copy it. Steady traffic stays below this size, because
+the writer catches up every second. That matters, since each additional commit makes later restores slower.
+"""
 _PAUSE_SHARE: Final = 0.1
 """The pause after a small Fetch, and before a survey that an error asks for, as a share of the commits' interval."""
 _PATIENCE_SHARE: Final = 0.5
@@ -83,6 +91,7 @@ class WriterSession:
         self._patience_ends = 0.0
         self._pause = assignment.commit_seconds * _PAUSE_SHARE
         self._fetchers: dict[Address, asyncio.Event] = {}
+        self._bytes_since_caught_up: Counter[Address] = Counter()
         self._tasks: list[asyncio.Task[None]] = []
         self._survey_due, self._commit_due = asyncio.Event(), asyncio.Event()
         self._keys: tuple[str, dict[str, KeyId]] = ("", {})
@@ -220,6 +229,8 @@ class WriterSession:
                         connection = await Connection.open(*address, self._settings)
                     if connection is not None and not connection.closed:
                         is_busy = await self._fetch(connection, address, base=False)
+                        if not is_busy and self._bytes_since_caught_up.pop(address, 0) >= _BURST_BYTES:
+                            self._commit_due.set()
                         if not is_busy or turn % _BASE_TURN == 0:
                             is_busy |= await self._fetch(connection, address, base=True)
                 except (KafkaError, DoubtError, DeniedError) as error:
@@ -302,6 +313,8 @@ class WriterSession:
             elif not base and followed.stood_at != offset:
                 followed.problem = ""
                 followed.stood_at = offset if followed.is_behind and taken < size // 2 else None
+        if not base:
+            self._bytes_since_caught_up[address] += taken
         return has_more or taken >= CHUNK_BYTES // 2
 
     def _take_records(

@@ -20,7 +20,7 @@ from sluice.plan.archive.health import describe_stuck
 from sluice.plan.archive.writer_full_copy_decisions import WRITER_NOTICE
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.user.login_names import revocation_acl
-from sluice.worker.archiver import pack_upload_and_fencing
+from sluice.worker.archiver import fetch_and_commit_loop, pack_upload_and_fencing
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.process import ArchiveWriter
 from sluice.worker.assignment import KafkaAccess
@@ -145,6 +145,22 @@ async def test_it_leaves_out_records_of_a_key_that_was_erased_while_it_ran(bench
     bench.kafka.produce("orders", 0, *(NewRecord(key, b"value") for key in (b"bob", b"ann", b"ann")))
     await bench.await_point()
     assert [record[:2] for record in await bench.archive.read(bench.place())] == [(0, b"bob"), (2, b"ann")]
+
+
+@story
+async def test_a_burst_is_committed_immediately_but_steady_traffic_waits_for_the_restore_point(bench, monkeypatch):
+    monkeypatch.setattr(fetch_and_commit_loop, "_BURST_BYTES", 10_000)
+    bench.start()
+    point = await bench.await_point()
+    for _ in range(4):
+        bench.kafka.produce("orders", 0, "x" * 4000)
+        await asyncio.sleep(1.1)
+    assert (await bench.archive.refresh()).head.point == point
+
+    bench.kafka.produce("orders", 0, "x" * 10_000)
+    await asyncio.sleep(1.1)
+    assert (await bench.archive.refresh()).points[-1] == point
+    await bench.check()
 
 
 @story
