@@ -44,7 +44,7 @@ async def _run_rounds(
             yield result
     else:
         for _ in range(min(options.peer_rounds, options.rounds)):
-            async with open_copy(contestant, servers) as copy:
+            async with open_copy(contestant, servers, moves_group=part == "switchovers") as copy:
                 if part == "switchovers":
                     yield await promotions.switch_mirrormaker(copy, contestant, chance)
                 else:

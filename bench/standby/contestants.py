@@ -96,10 +96,13 @@ async def open_primary(
 
 @asynccontextmanager
 async def open_copy(
-    contestant: str, servers: SharedServers, partitions: int = PARTITIONS
+    contestant: str, servers: SharedServers, partitions: int = PARTITIONS, *, moves_group: bool = False
 ) -> AsyncIterator[RunningCopy]:
     """New brokers without TLS, and a contestant that has already copied a few records."""
-    opening = _open_standby(servers, partitions) if contestant == SLUICE else _open_mirrormaker(contestant, partitions)
+    if contestant == SLUICE:
+        opening = _open_standby(servers, partitions)
+    else:
+        opening = _open_mirrormaker(contestant, partitions, moves_group=moves_group)
     async with opening as copy:
         count = await asyncio.to_thread(clients.produce, configure_client(copy.source), TOPIC, numbered(100))
 
@@ -125,7 +128,7 @@ async def _open_standby(servers: SharedServers, partitions: int) -> AsyncIterato
 
 
 @asynccontextmanager
-async def _open_mirrormaker(contestant: str, partitions: int) -> AsyncIterator[RunningCopy]:
+async def _open_mirrormaker(contestant: str, partitions: int, *, moves_group: bool) -> AsyncIterator[RunningCopy]:
     async with AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         source, target = (stack.enter_context(start_cluster(folder / name, jvm=JVM)) for name in ("source", "target"))
@@ -141,12 +144,12 @@ async def _open_mirrormaker(contestant: str, partitions: int) -> AsyncIterator[R
 
         # By default, MirrorMaker looks for new groups only every ten minutes.
         await eventually(create_group, despite=KafkaUnreachableError)
-        process = _start_mirrormaker(contestant, folder, source.bootstrap, target.bootstrap)
+        process = _start_mirrormaker(contestant, folder, source.bootstrap, target.bootstrap, moves_group=moves_group)
         stack.callback(process.kill)
         yield RunningCopy(source, target, admins[1], [process])
 
 
-def _start_mirrormaker(contestant: str, folder: Path, source: str, target: str) -> Process:
+def _start_mirrormaker(contestant: str, folder: Path, source: str, target: str, *, moves_group: bool) -> Process:
     """Start it with the settings that any standby needs, and with more if the contestant is the tuned one."""
     package = "org.apache.kafka.connect.mirror"
     worker = peers.build_worker_settings(target, folder)
@@ -164,7 +167,9 @@ def _start_mirrormaker(contestant: str, folder: Path, source: str, target: str) 
     if contestant == TUNED_PEER:
         seconds = SYNC_SECONDS[contestant]
         worker |= peers.build_fast_producer_settings("lz4") | {"offset.flush.interval.ms": seconds * 1000}
-        common |= {**peers.FAST_CONSUMER, "tasks.max": PARTITIONS, "offset.lag.max": 0}
+        common |= {**peers.FAST_CONSUMER, "tasks.max": PARTITIONS}
+        # Precise offsets make it much slower, so it gets the best setting for each measurement.
+        common["offset.lag.max"] = 0 if moves_group else 10_000
         common |= {f"{step}.interval.seconds": seconds for step in ("emit.checkpoints", "sync.group.offsets")}
     names = "MirrorSourceConnector", "MirrorCheckpointConnector"
     connectors = [common | {"name": name, "connector.class": f"{package}.{name}"} for name in names]
