@@ -23,8 +23,8 @@ _TICK_SECONDS: Final = 0.25
 _DELIVERY_SECONDS: Final = 30
 _KEYS: Final = 50
 _MOST_POLLED: Final = 10_000
-_QUIET: Final = {"log_level": 0}
-"""Rejections are expected, and librdkafka would log each of them."""
+_QUIET: Final = {"log_level": 0, "log.queue": True}
+"""Rejections are expected. librdkafka logs the fatal ones at any level, so they go to a queue that nobody reads."""
 
 
 class Acknowledgement(NamedTuple):
