@@ -148,6 +148,7 @@ class Standbys:
             positions = await read_positions(current.admin, current.run_name)
             shards = {place: fill.shard for place, fill in known.record.fills.items() if place in positions}
             await self._idle_positions.renew(current, shards, positions, {})
+        await known.save(current, promotion.track_promotion_request(current.restore_from, known.record))
         step = await StandbyPass.open(current, known)
         if (ended := await self._finish_if_promoted(step)) is not None:
             return ended

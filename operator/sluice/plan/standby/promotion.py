@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from enum import Enum, auto
 from typing import Final, NamedTuple
@@ -97,6 +97,14 @@ def hash_promotion(spec: RestoreFrom, record: StandbyRecord) -> str:
     """The hash that approvals refer to. It includes no commit, which would change faster than anybody can approve."""
     promotion = spec.promote.manifest() if spec.promote else None
     return content_hash([promotion, list_left_behind(spec), record.cancellations])
+
+
+def track_promotion_request(spec: RestoreFrom, record: StandbyRecord) -> StandbyRecord:
+    """The record with the spec's request. If an earlier request is made again, it has another `hash_promotion`."""
+    wanted = find_wanted_promotion(spec, record)
+    requested = content_hash([wanted.manifest(), list_left_behind(spec)]) if wanted else ""
+    is_withdrawn = record.requested not in ("", requested)
+    return replace(record, requested=requested, cancellations=record.cancellations + is_withdrawn)
 
 
 def is_own_request(handover: Handover, record: StandbyRecord) -> bool:

@@ -81,7 +81,8 @@ class StandbyRecord:
 
     Attributes:
         archive: the name of the Archive object, for when ``restoreFrom`` has been removed.
-        cancellations: the number of cancelled promotions. Their approvals don't count for the next one.
+        cancellations: increases when a request is cancelled, withdrawn or changed, which invalidates its approvals.
+        requested: a hash of the promotion that the spec last requested, approved or not. Empty without a request.
     """
 
     archive: str
@@ -96,6 +97,7 @@ class StandbyRecord:
     topics: Mapping[str, StandbyTopic] = field(default_factory=dict)
     promotion: ApprovedPromotion | None = None
     cancellations: int = 0
+    requested: str = ""
 
     @property
     def id(self) -> str:

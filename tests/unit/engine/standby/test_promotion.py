@@ -47,7 +47,8 @@ async def reach_closed_primary(world):
 
 
 def approve(world, user):
-    given = [{"user": user, "planHash": read_restore(world)["planHash"], "at": "2026-11-24T00:00:00Z"}]
+    given = json.loads(world.resource(CLUSTER).annotations.get(APPROVED_BY, "[]"))
+    given.append({"user": user, "planHash": read_restore(world)["planHash"], "at": "2026-11-24T00:00:00Z"})
     world.merge(CLUSTER, {"metadata": {"annotations": {APPROVED_BY: json.dumps(given)}}})
 
 
@@ -170,6 +171,26 @@ async def test_the_start_and_each_promotion_need_their_own_approval(world):
         request = (await read_handover(world)).request
         assert (request.requested_by, request.approvers) == ("ann", ("bob",))
     assert world.facts.count("Approved") == 3
+
+
+@pytest.mark.parametrize(("mode", "other"), [("Switchover", None), ("Failover", None), ("Failover", {"reason": "x"})])
+@story
+async def test_the_approvals_of_a_withdrawn_request_do_not_count_for_an_identical_one(world, mode, other):
+    await start_standby(world, annotations={REQUESTED_BY: "ann"})
+    await change_handover(world, primary=PrimaryReport(approvals=2))
+    promote(world, mode)
+    await advance(world, 1)
+    approve(world, "bob")
+    await restart_operator(world)
+    assert "has 1 (bob)" in (await advance(world, 1))["message"]
+    change_restore_from(world, promote=other)
+    await advance(world, 1)
+    promote(world, mode)
+    assert "has none" in (await advance(world, 1))["message"]
+    approve(world, "cy")
+    approve(world, "di")
+    await advance(world, 1)
+    assert (await read_handover(world)).request.approvers == ("cy", "di")
 
 
 @story
