@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from sluice.journal.audit_entries import AuditFact, AuditRecord
-from sluice.journal.internal_topic import InternalTopic, InternalTopicState
+from sluice.journal.internal_topic import InternalTopic, InternalTopicCursor, InternalTopicState
 from sluice.journal.ledger import Ledger
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
@@ -112,11 +112,13 @@ class AuditLog:
                         ids.add(fact["id"])
                         yield fact
 
-    async def read_kinds(self, kinds: Iterable[AuditFact]) -> list[dict[str, Any]]:
-        """Read the audit entries of these kinds, without duplicates."""
+    async def read_kinds(
+        self, kinds: Iterable[AuditFact], cursor: InternalTopicCursor | None = None
+    ) -> list[dict[str, Any]]:
+        """Read the audit entries of these kinds, without duplicates. With a ``cursor``, read only the new entries."""
         marks = [f'"fact":"{kind.value}"'.encode() for kind in kinds]
-        records = await self._topic.read(lambda _, value: any(mark in (value or b"") for mark in marks))
-        return deduplicate_facts(value for _, value in records)
+        records = self._topic.records(cursor)
+        return deduplicate_facts([value async for _, value in records if value and any(m in value for m in marks)])
 
     async def read_run(self, job: str, run: str) -> list[dict[str, Any]]:
         """Read the audit entries of one run of the ReplayJob ``job`` (namespace/name), without duplicates."""

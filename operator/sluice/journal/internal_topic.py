@@ -77,6 +77,14 @@ class InternalTopicState:
         return self.topic.id
 
 
+@dataclass
+class InternalTopicCursor:
+    """The offset at which the last complete read of the topic with this id has stopped."""
+
+    topic_id: str = ""
+    offset: int = 0
+
+
 class InternalTopic:
     """One of Sluice's own topics, with a single partition. Only the leading operator writes to it.
 
@@ -238,11 +246,12 @@ class InternalTopic:
         """Read the whole topic, and return the (key, value) records that are ``wanted``, in order."""
         return [record async for record in self.records() if wanted(*record)]
 
-    async def records(self) -> AsyncGenerator[KeyAndValue]:
+    async def records(self, cursor: InternalTopicCursor | None = None) -> AsyncGenerator[KeyAndValue]:
         """Yield the key and value of every record that the topic has now, in order; nothing if it doesn't exist.
 
         The workers of restores and standbys write in transactions. Aborted records are left out, and the read stops
-        before an open transaction.
+        before an open transaction. With a ``cursor``, the read continues after the previous one, unless the topic was
+        created again or has become shorter.
 
         The topic can be larger than memory, so only one Fetch response is kept at a time, and other tasks run in
         between. A caller that may stop early uses `contextlib.aclosing`, which closes the connections.
@@ -262,6 +271,8 @@ class InternalTopic:
                 # A new leader answers ListOffsets only once its high watermark has caught up (KIP-207). Until then,
                 # its Fetch responses may have a lower high watermark, and the newest records would be missed.
                 end = (await self._admin.stable_offsets([self._place], topics))[self._place]
+                if cursor is not None and cursor.topic_id == topic_id and position <= cursor.offset <= end:
+                    position = cursor.offset
                 moved_at, step_bytes = clock(), 0
                 left = OffsetRange(topic_id, self._place, position, end)
                 async for answer in read_range(cluster, leader, left, _FETCH_BYTES, _MAX_WAIT_MS):
@@ -287,6 +298,8 @@ class InternalTopic:
                         )
         except (DoubtError, ReplayError) as error:
             raise to_kafka_error(error, f"reading {self.name}") from error
+        if cursor is not None:
+            cursor.topic_id, cursor.offset = topic_id, end
 
 
 def compact_json(value: Mapping[str, Any]) -> str:

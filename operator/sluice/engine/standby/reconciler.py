@@ -225,7 +225,7 @@ class Standbys:
         every = _UNFINISHED_EVERY if step.known.warnings.get("revocations") else _REVOCATIONS_EVERY
         if step.is_due("revocations", every, inputs := (plan.acls, audited and audited.offset)):
             with step.collect_problems():
-                step.known.warnings["revocations"] = await follow_revocations(current, plan)
+                step.known.warnings["revocations"] = await follow_revocations(current, plan, step.known.revocations)
                 step.note_done("revocations", inputs)
         return newest
 

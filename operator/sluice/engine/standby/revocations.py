@@ -14,7 +14,9 @@ from sluice.api.keys import Cause
 from sluice.api.objects import key_of
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.user.acls_and_quotas import all_acls, end_logins, end_principal, record_revocation, set_placeholder
+from sluice.journal.audit import AuditLog
 from sluice.journal.audit_entries import AuditEntry, AuditFact
+from sluice.journal.internal_topic import InternalTopicCursor
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.principal_names import own_names
@@ -26,10 +28,30 @@ from sluice.plan.user.login_names import is_login_of, logins_in, logins_principa
 from sluice.plan.user.scram import has_own_mark
 
 
-async def follow_revocations(current: RestorePass, plan: RestorePlan) -> list[str]:
-    """Revoke what the plan's ACLs and the copied audit log show as revoked. Returns warnings. Safe to repeat."""
+class AuditedRevocations:
+    """The entries about revocations in a standby's audit log. That log only grows, so each part is read once."""
+
+    def __init__(self) -> None:
+        self._cursor = InternalTopicCursor()
+        self._by_id: dict[str, dict[str, Any]] = {}
+
+    async def read(self, current: RestorePass) -> list[dict[str, Any]]:
+        """Read the new entries, and return all of them, oldest first. Raises `KafkaError`."""
+        log = AuditLog(current.admin, current.context.fence)
+        for fact in await log.read_kinds([AuditFact.LOGINS_REVOKED, AuditFact.REVOCATION_FOLLOWED], self._cursor):
+            self._by_id.setdefault(fact["id"], fact)
+        return list(self._by_id.values())
+
+
+async def follow_revocations(
+    current: RestorePass, plan: RestorePlan, known: AuditedRevocations | None = None
+) -> list[str]:
+    """Revoke what the plan's ACLs and the copied audit log show as revoked. Returns warnings. Safe to repeat.
+
+    Without the entries that are already ``known``, the whole audit log is read.
+    """
     context, cluster = current.context, current.cluster
-    audited = await context.audit.read(current.admin, [AuditFact.LOGINS_REVOKED, AuditFact.REVOCATION_FOLLOWED])
+    audited = await (known or AuditedRevocations()).read(current)
     # The fingerprints come first, so that no User sets a revoked password for its next login.
     warnings = await _copy_markers(current, plan)
     # A worker's open transaction hides the newest entries from the read, but this process knows which it has written.

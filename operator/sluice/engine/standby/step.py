@@ -15,6 +15,7 @@ from sluice.archive.errors import NameTakenError
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.runtime.errors import ChangedError, UserError
+from sluice.engine.standby.revocations import AuditedRevocations
 from sluice.journal.offset_map import OffsetMap
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.standby_record import StandbyRecords
@@ -46,6 +47,7 @@ class KnownStandby:
     is_current: bool = True
     status: RestoreStatus | None = None
     offset_map: OffsetMap = field(default_factory=OffsetMap)
+    revocations: AuditedRevocations = field(default_factory=AuditedRevocations)
     defaults: Mapping[str, str] = field(default_factory=dict)
     lifted: Mapping[str, str] = field(default_factory=dict)
     warnings: dict[str, list[str]] = field(default_factory=dict)

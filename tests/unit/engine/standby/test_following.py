@@ -3,10 +3,12 @@
 import hashlib
 import hmac
 from contextlib import suppress
+from unittest.mock import patch
 
 import pytest
 
 from sluice.engine.standby.workers import build_standby_assignment
+from sluice.journal import audit, internal_topic
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.archive.amendments import ErasedKey, NewTimeline
 from sluice.plan.archive.commits import PartitionId
@@ -76,6 +78,17 @@ async def test_it_deletes_the_records_that_the_primary_has_deleted_and_no_others
     await follow(world)
     check_copy(world)
     assert world.kafka.groups["billing"].offsets["orders", 0] == world.kafka.topics["orders"].partitions[0].start
+
+
+@story
+async def test_a_new_audit_entry_is_read_without_the_earlier_ones(world):
+    world.kafka.create_topic(audit.TOPIC, 1, dict(audit.CONFIG))
+    primary = await start_standby(world)
+    for entry in (b'{"id":"first"}', b'{"id":"second"}'):
+        primary.produce(audit.TOPIC, 0, entry)
+        with patch.object(internal_topic, "key_and_value", wraps=internal_topic.key_and_value) as parse:
+            await follow(world)
+        assert [internal_topic.key_and_value(*call.args)[1] for call in parse.call_args_list] == [entry]
 
 
 def create_again(world):

@@ -11,7 +11,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.restore.finishing import finish_restore
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.runtime.audit import AuditService
-from sluice.engine.standby.revocations import follow_revocations
+from sluice.engine.standby.revocations import AuditedRevocations, follow_revocations
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.archive.writer_full_copy_decisions import select_recorded_acls
@@ -194,6 +194,25 @@ async def test_an_open_transaction_in_the_audit_log_repeats_no_revocation():
     secret = await reconcile_user(standby)
     await follow_revocations(await make_pass(standby), plan)
     assert await reconcile_user(standby) == secret
+
+
+@pytest.mark.parametrize("is_created_again", [False, True])
+async def test_a_read_that_continues_misses_no_revocation_and_forgets_none(is_created_again):
+    primary, standby = await make_pair("own", "own")
+    known, current = AuditedRevocations(), await make_pass(standby)
+    copy_point(primary, standby)
+    (first,) = await known.read(current)
+    assert await known.read(current) == [first]
+    if is_created_again:
+        standby.kafka.delete_topic(audit.TOPIC)
+        standby.kafka.create_topic(audit.TOPIC, 1, dict(audit.CONFIG))
+    second, transaction = first | {"id": "second"}, standby.kafka.begin("worker")
+    values = [json.dumps(second, separators=(",", ":")), *["{}"] * 20]
+    standby.kafka.produce(audit.TOPIC, 0, *values, transaction=transaction)
+    if not is_created_again:
+        assert await known.read(current) == [first]
+    standby.kafka.commit(transaction)
+    assert await known.read(current) == [first, second]
 
 
 async def test_a_standby_without_keys_warns_and_follows_when_it_has_them():
