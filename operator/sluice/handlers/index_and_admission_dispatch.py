@@ -17,7 +17,7 @@ from sluice.manifests import names
 from sluice.manifests.labels import CLUSTER, owner_label
 from sluice.plan.admission_review import build_view, find_cluster_key, review_spec, warn_of_cluster_deletion
 from sluice.plan.admission_verdict import AdmissionVerdict
-from sluice.plan.restore.objects_waiting_for_restore import ENDED
+from sluice.plan.standby.started import reports_standby
 
 _OWNERS: Final = {CLUSTER if kind == "MessagingCluster" else owner_label(kind): kind for kind in KINDS}
 """Kinds by the label that names an object's owner."""
@@ -159,13 +159,8 @@ def _terms_of_use(cluster: Body) -> object:
     logins = _status(cluster).get("logins") and [spec.get("maintenanceWindows")]
     issuers = [listener["oidc"] for listener in spec.get("listeners") or () if "oidc" in listener]
     settings = [spec.get(name) for name in _CLUSTER_SETTINGS]
-    return settings, logins, issuers, _is_standby(cluster), "deletionTimestamp" in cluster["metadata"]
-
-
-def _is_standby(cluster: Body) -> bool:
-    """A standby can be ready before and after its promotion, so its conditions don't show that change."""
-    restore = _status(cluster).get("restore") or {}
-    return "standby" in restore and "startTime" in restore and restore.get("phase") not in ENDED
+    # A standby can be ready before and after its promotion, so its conditions don't show that change.
+    return settings, logins, issuers, reports_standby(cluster), "deletionTimestamp" in cluster["metadata"]
 
 
 def _status(body: Body) -> Body:

@@ -30,6 +30,7 @@ from sluice.plan.archive.expiry import (
     find_replayed_topics,
     plan_expiry,
 )
+from sluice.plan.standby.started import reports_standby
 from sluice.plan.text import name_items
 from sluice.plan.times import format_time
 
@@ -118,7 +119,7 @@ async def _expire(scan: ArchiveScan, keep: str) -> str:
     held = await find_held_topics(scan)  # last, so that no new hold, restore or replay is missed
     for body in context.index.list("MessagingCluster"):
         restore = (body.get("status") or {}).get("restore") or {}
-        if restore.get("standby"):  # it never finishes, and fills a topic again if it falls behind
+        if reports_standby(body):  # it never finishes, and fills a topic again if it falls behind
             continue
         if (restore.get("archiveId"), restore.get("phase")) == (archive_id, RestorePhase.RUNNING):
             return f"no records expire while {key_of(body)} is being restored from the archive"

@@ -37,8 +37,8 @@ from sluice.plan.erasure.archives import are_removed, list_hidden
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan
 from sluice.plan.erasure.refusal import ErasureTarget
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.restore.objects_waiting_for_restore import ENDED
 from sluice.plan.standby.handover import Handover, HandoverStage
+from sluice.plan.standby.started import reports_standby
 from sluice.plan.text import name_items
 from sluice.plan.times import format_time
 
@@ -281,7 +281,7 @@ class ErasureArchives:
         for body in sorted(self.context.index.list("MessagingCluster"), key=key_of):
             restore = (body.get("status") or {}).get("restore") or {}
             start, source = restore.get("startTime"), found.get(restore.get("archiveId", ""))
-            if "standby" in restore and restore.get("phase") not in ENDED:
+            if reports_standby(body):
                 continue  # `_list_related` lists it
             is_other = restore.get("kafkaId") != target.kafka
             if start and source and is_other and start <= hidden.get(source.archive_id, start):

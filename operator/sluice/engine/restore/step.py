@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.base import ClusterReference
-from sluice.api.objects import Cluster
+from sluice.api.objects import Archive, Cluster
 from sluice.api.reasons import Reason
 from sluice.api.restore import RestoreFrom
 from sluice.engine.runtime.errors import UserError
@@ -79,3 +79,12 @@ class RestorePass:
 def block_restore(message: str) -> UserError:
     """The error for a restore that goes on only when somebody has acted."""
     return UserError(Reason.RESTORE_BLOCKED, message)
+
+
+def require_same_archive(archive: Archive, found_id: str, first_id: str, noun: str) -> None:
+    """Raise `UserError` unless the Archive still refers to the archive with which a restore or a standby started."""
+    if found_id != first_id:
+        raise block_restore(
+            f"{archive.key} now refers to archive {found_id}, but the {noun} started with archive {first_id}."
+            " Correct spec.restoreFrom.archive, or the Archive's spec.storage"
+        )

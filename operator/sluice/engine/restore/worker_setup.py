@@ -13,7 +13,7 @@ from sluice.api.pods import WorkerPodTemplate
 from sluice.api.replay_progress import ReplayOutage
 from sluice.api.resources import LEAST_WORKER_MEMORY, USUAL_WORKER_RESOURCES, WorkerResources, parse_quantity
 from sluice.engine.restore.archive_access import ArchiveAccessKeeper
-from sluice.engine.restore.step import JOURNAL, RESTORE_WORKERS, RestorePass, block_restore
+from sluice.engine.restore.step import JOURNAL, RESTORE_WORKERS, RestorePass, block_restore, require_same_archive
 from sluice.engine.runtime.holds import all_held_topics
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.credentials import WorkerCredentials, revoke_credentials
@@ -163,11 +163,7 @@ class RestoreWorkers:
         context, key, plan = self._context, current.cluster.key, record.plan
         archive = context.archives.find(key.namespace, name)
         repository = await context.archives.open(archive, tuple(skipped))
-        if (found := repository.identity.archive_id) != plan.archive_id:
-            raise block_restore(
-                f"{archive.key} now refers to archive {found}, but the restore started with archive {plan.archive_id}."
-                " Correct spec.restoreFrom.archive, or the Archive's spec.storage"
-            )
+        require_same_archive(archive, repository.identity.archive_id, plan.archive_id, "restore")
         # With the writer's ServiceAccount, which may be the way into the bucket.
         workers = replace(current.describe_workers(plan), template=archive.spec.template)
         await allow_journal_writes(current)

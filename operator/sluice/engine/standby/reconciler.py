@@ -14,8 +14,8 @@ from typing import Final
 
 from sluice.api.objects import Archive, Key
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestorePhase, RestoreStatus
-from sluice.api.standby import MOST_LISTED, PromotionMode, StandbyState
+from sluice.api.restore import RestoreStatus
+from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError, ArchiveKeyError
 from sluice.archive.root_keys import SecretRootKey
 from sluice.engine.restore.disks import check_room_left
@@ -46,11 +46,10 @@ from sluice.plan.restore.status_messages import RestoreReport
 from sluice.plan.standby import promotion
 from sluice.plan.standby import status as standby_status
 from sluice.plan.standby.handover import HandoverStage
-from sluice.plan.standby.open_access import warn_of_open_standby
 from sluice.plan.standby.progress import StandbyProgress
 from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
 from sluice.plan.standby.record import StandbyRecord, make_standby_id
-from sluice.plan.text import join_sentences
+from sluice.plan.standby.report import report_standby
 from sluice.plan.times import format_ms
 
 logger = logging.getLogger(__name__)
@@ -166,7 +165,12 @@ class Standbys:
         until = format_ms(oldest.point.complete_ms) if oldest else before.complete_until if before else None
         blockers = _list_blockers(step, progress, until)
         decision = await _promote(step, newest, applied or newest, progress, blockers)
-        return await self._finish_if_promoted(step) or _report(step, newest, progress, until, blockers, decision)
+        if (ended := await self._finish_if_promoted(step)) is not None:
+            return ended
+        seen = step.observe(newest, progress, until)
+        report = report_standby(current.restore_from, seen, blockers, decision, self._context.clock())
+        known.status = report.status
+        return report
 
     async def abandon(self, current: RestorePass) -> RestoreRecord:
         """End a standby whose ``restoreFrom`` was removed. A promotion that can't be cancelled any more is finished."""
@@ -290,55 +294,3 @@ async def _promote(
                 return decision
             case _:
                 return decision
-
-
-def _report(
-    step: StandbyPass,
-    newest: NumberedPoint,
-    progress: StandbyProgress,
-    until: str | None,
-    blockers: PromotionBlockers,
-    decision: PromotionDecision,
-) -> RestoreReport:
-    current, record, known, primary = step.current, step.record, step.known, step.handover.primary
-    spec, filling = current.restore_from, sorted({*progress.filling, *progress.outdated})
-    state = StandbyState.FILLING if filling else StandbyState.FOLLOWING
-    if record.promotion is not None and record.promotion.request.mode is PromotionMode.FAILOVER:
-        state = StandbyState.PROMOTING
-    elif promotion.is_own_request(step.handover, record):
-        state = StandbyState.SWITCHING_OVER
-    unfilled = [promotion.describe_filling(progress)] if progress.filling else []
-    status = standby_status.update_standby(
-        standby_status.describe_standby(record, step.positions, state),
-        complete_until=until,
-        delay_seconds=standby_status.measure_delay_seconds(until, current.context.clock()),
-        groups_time=known.groups_time,
-        filling=filling[:MOST_LISTED] or None,
-        switchover_blockers=blockers.of_switchover or None,
-        failover_blockers=[*blockers.problems, *unfilled] or None,
-        stop_clients_because=(primary and primary.stop_clients_because) or None,
-    )
-    ignored = standby_status.warn_of_ignored_fields(spec, record)
-    following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
-    shown = {
-        "message": decision.message
-        or join_sentences([following, *unfilled, *blockers.problems, *blockers.differences, *ignored]),
-        "commit": progress.commit,
-        "newest_commit": newest.commit,
-        "groups": known.groups,
-        "missing": list(blockers.entries[:MOST_LISTED]) or None,
-        "warnings": [
-            *ignored,
-            *step.repository.describe_losses(),
-            *progress.list_warnings(),
-            *standby_status.warn_of_other_topics(newest.point),
-            *warn_of_open_standby(current.cluster),
-            *(primary.warnings if primary else ()),
-            *(warning for of_step in known.warnings.values() for warning in of_step),
-        ],
-    }
-    if decision.action is PromotionAction.APPROVE:
-        waiting = {"phase": RestorePhase.AWAITING_APPROVAL, "approval": None}
-        shown |= {**waiting, "plan_hash": promotion.hash_promotion(spec, record)}
-    known.status = status.model_copy(update=shown)
-    return RestoreReport(known.status, bool(decision.action is PromotionAction.BLOCK or blockers.problems))

@@ -13,7 +13,7 @@ from sluice.api.restore import RestoreStatus
 from sluice.api.standby import PromotionMode
 from sluice.archive.errors import NameTakenError
 from sluice.archive.repository import ArchiveRepository
-from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
+from sluice.engine.restore.step import JOURNAL, RestorePass, require_same_archive
 from sluice.engine.runtime.errors import ChangedError, UserError
 from sluice.engine.standby.revocations import AuditedRevocations
 from sluice.journal.offset_map import OffsetMap
@@ -29,6 +29,7 @@ from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.progress import StandbyProgress, assess_progress
 from sluice.plan.standby.promotion import find_wanted_promotion, list_given_up
 from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.standby.report import ObservedStandby
 from sluice.plan.standby.topics import list_wanted_topics
 
 
@@ -83,11 +84,7 @@ class StandbyPass:
         archives, spec, record = current.context.archives, current.cluster.spec.restore_from, known.record
         archive = archives.find(current.cluster.namespace, spec.archive.name if spec else record.archive)
         repository = await archives.open(archive, list_allowed_objects(spec) if spec else (), thorough=False)
-        if (found := repository.identity.archive_id) != record.archive_id:
-            raise block_restore(
-                f"{archive.key} now refers to archive {found}, but the standby follows archive {record.archive_id}."
-                " Correct spec.restoreFrom.archive, or the Archive's spec.storage"
-            )
+        require_same_archive(archive, repository.identity.archive_id, record.archive_id, "standby")
         await known.save(current, replace(record, archive=archive.name))
         return cls(current, known, archive, repository, await repository.handovers.read(record.timeline))
 
@@ -137,6 +134,23 @@ class StandbyPass:
     def assess(self, at: NumberedPoint) -> StandbyProgress:
         """Compare the workers' positions with the topics of this restore point."""
         return assess_progress(self.record, self.list_wanted(at), self.positions, list_given_up(self.record))
+
+    def observe(self, newest: NumberedPoint, progress: StandbyProgress, complete_until: str | None) -> ObservedStandby:
+        """Collect the values that the status reports."""
+        known = self.known
+        warnings = [*self.repository.describe_losses(), *(each for of in known.warnings.values() for each in of)]
+        return ObservedStandby(
+            self.current.cluster,
+            self.record,
+            self.handover,
+            self.positions,
+            newest,
+            progress,
+            complete_until,
+            known.groups,
+            known.groups_time,
+            warnings,
+        )
 
     def list_wanted(self, at: NumberedPoint) -> dict[str, TopicAtPoint]:
         """The topics that the standby needs for this restore point, by name."""

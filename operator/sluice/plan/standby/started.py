@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from sluice.api.objects import Cluster
 from sluice.api.standby import StandbyState
 from sluice.plan.restore.objects_waiting_for_restore import ENDED, waits_for_restore
@@ -12,6 +15,12 @@ def is_standby(cluster: Cluster) -> bool:
     """Whether the cluster has started to follow an archive, and hasn't been promoted or abandoned."""
     restore = cluster.status.restore
     return restore is not None and restore.phase not in ENDED and get_standby_status(cluster) is not None
+
+
+def reports_standby(body: Mapping[str, Any]) -> bool:
+    """Like `is_standby`, for an unparsed cluster, whose spec may be invalid. It doesn't compare the Kafka ids."""
+    restore = (body.get("status") or {}).get("restore") or {}
+    return "standby" in restore and "startTime" in restore and restore.get("phase") not in ENDED
 
 
 def is_being_filled(cluster: Cluster) -> bool:

@@ -1,0 +1,85 @@
+"""The report of one reconciliation of a standby that hasn't taken over yet."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+
+from sluice.api.objects import Cluster
+from sluice.api.restore import RestoreFrom, RestorePhase
+from sluice.api.standby import MOST_LISTED, PromotionMode, StandbyState
+from sluice.plan.restore.frozen_plan import NumberedPoint
+from sluice.plan.restore.progress import Positions
+from sluice.plan.restore.status_messages import RestoreReport
+from sluice.plan.standby import promotion
+from sluice.plan.standby import status as standby_status
+from sluice.plan.standby.handover import Handover
+from sluice.plan.standby.open_access import warn_of_open_standby
+from sluice.plan.standby.progress import StandbyProgress
+from sluice.plan.standby.promotion import PromotionAction, PromotionBlockers, PromotionDecision
+from sluice.plan.standby.record import StandbyRecord
+from sluice.plan.text import join_sentences
+
+
+@dataclass(frozen=True)
+class ObservedStandby:
+    """A standby at the end of a reconciliation. ``warnings`` are those of the archive and of the steps."""
+
+    cluster: Cluster
+    record: StandbyRecord
+    handover: Handover
+    positions: Positions
+    newest: NumberedPoint
+    progress: StandbyProgress
+    complete_until: str | None
+    groups: int | None
+    groups_time: str | None
+    warnings: Sequence[str]
+
+
+def report_standby(
+    spec: RestoreFrom, seen: ObservedStandby, blockers: PromotionBlockers, decision: PromotionDecision, now: datetime
+) -> RestoreReport:
+    """The standby's status, and whether a person has to act."""
+    record, progress, primary = seen.record, seen.progress, seen.handover.primary
+    filling = sorted({*progress.filling, *progress.outdated})
+    state = StandbyState.FILLING if filling else StandbyState.FOLLOWING
+    if record.promotion is not None and record.promotion.request.mode is PromotionMode.FAILOVER:
+        state = StandbyState.PROMOTING
+    elif promotion.is_own_request(seen.handover, record):
+        state = StandbyState.SWITCHING_OVER
+    unfilled = [promotion.describe_filling(progress)] if progress.filling else []
+    status = standby_status.update_standby(
+        standby_status.describe_standby(record, seen.positions, state),
+        complete_until=seen.complete_until,
+        delay_seconds=standby_status.measure_delay_seconds(seen.complete_until, now),
+        groups_time=seen.groups_time,
+        filling=filling[:MOST_LISTED] or None,
+        switchover_blockers=blockers.of_switchover or None,
+        failover_blockers=[*blockers.problems, *unfilled] or None,
+        stop_clients_because=(primary and primary.stop_clients_because) or None,
+    )
+    ignored = standby_status.warn_of_ignored_fields(spec, record)
+    following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
+    shown = {
+        "message": decision.message
+        or join_sentences([following, *unfilled, *blockers.problems, *blockers.differences, *ignored]),
+        "commit": progress.commit,
+        "newest_commit": seen.newest.commit,
+        "groups": seen.groups,
+        "missing": list(blockers.entries[:MOST_LISTED]) or None,
+        "warnings": [
+            *ignored,
+            *seen.warnings,
+            *progress.list_warnings(),
+            *standby_status.warn_of_other_topics(seen.newest.point),
+            *warn_of_open_standby(seen.cluster),
+            *(primary.warnings if primary else ()),
+        ],
+    }
+    if decision.action is PromotionAction.APPROVE:
+        waiting = {"phase": RestorePhase.AWAITING_APPROVAL, "approval": None}
+        shown |= {**waiting, "plan_hash": promotion.hash_promotion(spec, record)}
+    status = status.model_copy(update=shown)
+    return RestoreReport(status, bool(decision.action is PromotionAction.BLOCK or blockers.problems))
