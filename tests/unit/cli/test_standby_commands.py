@@ -62,7 +62,7 @@ def report(message="following", phase="Running", **standby):
     return {"status": {"restore": {"phase": phase, "message": message, "planHash": "p1", "standby": standby}}}
 
 
-def promoted(mode="Switchover", **previous):
+def report_promotion(mode="Switchover", **previous):
     previous = {"state": "Closed", "message": "the previous primary is closed"} | previous
     return report("it is the primary", "Completed", state="Promoted", promotion=mode, previousPrimary=previous)
 
@@ -174,7 +174,7 @@ def test_an_object_that_waits_for_the_promotion_is_no_problem(regions):
 
 
 def test_a_switchover_prints_each_step_once(regions):
-    regions.later = [report("closing"), report("closing"), report("copying"), promoted()]
+    regions.later = [report("closing"), report("closing"), report("copying"), report_promotion()]
     result = run("standby switchover west")
     assert result.stderr.splitlines() == ["requested a switchover to west", "closing", "copying"]
     assert result.stdout.startswith("west: it is the primary\n")
@@ -191,7 +191,7 @@ def test_a_blocked_switchover_leaves_no_request_that_would_start_later(regions):
 
 def test_stopped_clients_are_confirmed_in_a_waiting_request(regions):
     regions.change(report(stopClientsBecause="it has no authorizer") | request(SWITCHOVER | {"reason": "move"}))
-    regions.later = [promoted(state="MayBeOpen")]
+    regions.later = [report_promotion(state="MayBeOpen")]
     run("standby switchover west --clients-stopped")
     assert regions.promote == SWITCHOVER | {"reason": "move", "clientsStopped": True}
 
@@ -229,7 +229,7 @@ def test_a_failover_needs_a_usable_reason(regions, flags):
 
 
 @pytest.mark.parametrize(
-    ("end", "code"), [(promoted("Failover"), 3), (promoted(strandedOffsets=2), 3), (request(None), 1)]
+    ("end", "code"), [(report_promotion("Failover"), 3), (report_promotion(strandedOffsets=2), 3), (request(None), 1)]
 )
 def test_less_than_a_switchover_is_no_success(regions, end, code):
     regions.later = [end]
@@ -249,7 +249,7 @@ def test_a_previous_primary_that_may_have_further_records_is_a_problem(regions):
 
 
 def test_a_promotion_explains_its_approval_and_waits_for_it(regions):
-    regions.later = [report(phase="AwaitingApproval"), promoted("Failover")]
+    regions.later = [report(phase="AwaitingApproval"), report_promotion("Failover")]
     assert "restore approve west --plan p1 -n ns" in run("standby failover west --reason INC-1").stderr
 
 
@@ -266,14 +266,14 @@ def test_an_ordinary_cluster_is_left_alone(regions, verb):
 
 
 def test_a_cluster_that_was_promoted_and_then_replaced_is_not_called_the_primary(regions):
-    regions.change(promoted())
+    regions.change(report_promotion())
     run("standby switchover west")
     regions.change({"status": {"conditions": [make_condition("Ready", "False", "Demoted")]}})
     assert "create a new standby" in run("standby switchover west", 1).stderr
 
 
 @pytest.mark.parametrize(
-    ("later", "code"), [([report(state="Following", promotion=None)], 0), ([promoted()], 1), ([], 3)]
+    ("later", "code"), [([report(state="Following", promotion=None)], 0), ([report_promotion()], 1), ([], 3)]
 )
 def test_cancelling_on_the_standby_reports_what_came_of_it(regions, later, code):
     regions.change(request(SWITCHOVER) | report(state="SwitchingOver", promotion="Switchover"))
@@ -295,7 +295,7 @@ def test_cancelling_on_the_primary_reports_what_came_of_it(regions, later, code)
 
 
 def test_a_previous_primary_that_may_be_open_is_a_problem_until_restore_from_is_removed(regions):
-    regions.change(promoted("Failover", state="MayBeOpen"))
+    regions.change(report_promotion("Failover", state="MayBeOpen"))
     run("standby show west", 1)
     regions.change({"spec": {"restoreFrom": None}})
     run("standby show west")

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.parametrize("is_external", [False, True])
 
 
 @pytest.fixture
-async def promoted(is_external, monkeypatch):
+async def new_primary(is_external, monkeypatch):
     monkeypatch.setattr(reconciler, "_PAUSE", 0.0)
     primary = made()
     await primary.settle(held(primary))
@@ -32,19 +32,19 @@ async def promoted(is_external, monkeypatch):
     return world
 
 
-async def test_the_release_restores_the_policy_from_before_the_primarys_hold(promoted):
-    await promoted.settle(key := held(promoted))
-    assert (promoted.condition(key)[0], policy(promoted)) == ("True", "")
-    release(promoted, key)
-    await promoted.settle(key)
-    assert (policy(promoted), promoted.acls) == ("compact,delete", set())
+async def test_the_release_restores_the_policy_from_before_the_primarys_hold(new_primary):
+    await new_primary.settle(key := held(new_primary))
+    assert (new_primary.condition(key)[0], policy(new_primary)) == ("True", "")
+    release(new_primary, key)
+    await new_primary.settle(key)
+    assert (policy(new_primary), new_primary.acls) == ("compact,delete", set())
 
 
 @pytest.mark.parametrize("has_object", [False, True])
-async def test_a_topic_object_that_is_applied_before_the_hold_doesnt_end_it(promoted, has_object):
+async def test_a_topic_object_that_is_applied_before_the_hold_doesnt_end_it(new_primary, has_object):
     if has_object:
-        held(promoted)
+        held(new_primary)
     config = {"cleanup.policy": "compact,delete", "retention.ms": "604800000"}
-    await promoted.try_reconcile(key := promoted.put("Topic", "orders", {"partitions": 1, "config": config}))
-    assert policy(promoted) == ""
-    assert "RetentionHold" in promoted.message(key)
+    await new_primary.try_reconcile(key := new_primary.put("Topic", "orders", {"partitions": 1, "config": config}))
+    assert policy(new_primary) == ""
+    assert "RetentionHold" in new_primary.message(key)
