@@ -32,7 +32,14 @@ from sluice.plan.internal_topic_settings import IN_SYNC, count_in_sync
 from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
 from sluice.plan.restore import targets
 from sluice.plan.standby.record import StandbyTopic
-from sluice.plan.standby.topics import add_fills, decide_removal, find_erased_topics, follow_rejections, follow_settings
+from sluice.plan.standby.topics import (
+    EXTRA_PARTITIONS,
+    add_fills,
+    decide_removal,
+    find_erased_topics,
+    follow_rejections,
+    follow_settings,
+)
 from sluice.plan.text import describe_partitions, name_items
 
 _MAP_REPLICAS: Final = 3
@@ -129,6 +136,8 @@ async def _remove_topics(
         if not removal.is_urgent:
             archived = await assess_topic(catalog, newest.number, wanted[name])
             if archived.missing or archived.damaged or topic.has_other_records or step.is_failing_over:
+                if removal.reason == EXTRA_PARTITIONS:  # the progress already shows the other reasons
+                    await step.save(step.record.with_topics(replace(topic, outdated=topic.outdated or removal.reason)))
                 continue
         reasons[name] = removal.reason
     # The audit log also has the standby's own entries. It is copied again instead, and its readers drop duplicates.

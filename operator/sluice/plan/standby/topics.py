@@ -20,6 +20,7 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.standby.record import PartitionFill, StandbyRecord, StandbyTopic
 
 TRUNCATED: Final = "the standby has lost records that it had copied"
+EXTRA_PARTITIONS: Final = "somebody has added partitions on the standby"
 _OUTDATED: Final = {
     "Truncated": TRUNCATED,
     "Replaced": "the primary has lost records in an unclean leader election",
@@ -135,7 +136,7 @@ def decide_removal(
     if wanted is None:
         return None
     if len(found.partitions) > len(wanted.ends):
-        return TopicRemoval("somebody has added partitions on the standby", False)
+        return TopicRemoval(EXTRA_PARTITIONS, False)
     if why := explain_outdated(topic, positions):
         # A refill from a restore point before the gap would only stop at the same gap again.
         stops = [

@@ -289,6 +289,15 @@ async def test_a_failover_keeps_a_topic_that_the_dying_primary_has_cut(world):
 
 
 @story
+async def test_a_failover_reports_partitions_that_were_added_on_the_standby(world):
+    await start_standby(world)
+    world.kafka.add_partitions("orders", 5)
+    promote(world, "Failover")
+    assert "somebody has added partitions on the standby" in "".join((await advance(world))["warnings"])
+    assert read_standby(world)["incomplete"] == ["orders"]
+
+
+@story
 async def test_a_standby_can_be_abandoned_if_the_bucket_is_lost_during_a_switchover(world):
     await reach_closed_primary(world)
     world.bucket().unreachable = True
