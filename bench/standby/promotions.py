@@ -102,6 +102,7 @@ async def fail_primaries(servers: SharedServers, rounds: int, chance: random.Ran
             with await _make_clients_in(regions.primary, number) as old:
                 await regions.wait(old.is_working, "the clients work on the primary")
                 await asyncio.sleep(chance.uniform(*_LOAD_SECONDS))
+                await asyncio.to_thread(old.stop_consuming)
                 await regions.primary.fail()
                 requested = time.monotonic()
                 await regions.request_promotion("Failover", reason="benchmark")
@@ -115,6 +116,7 @@ async def fail_mirrormakers_source(copy: RunningCopy, chance: random.Random) -> 
     with _make_clients(configure_client(copy.source), "source") as old:
         await copy.wait(old.is_working, "the clients work on the source")
         await asyncio.sleep(chance.uniform(*_LOAD_SECONDS))
+        old.stop_consuming()
         copy.source.stop()
         await asyncio.sleep(5)  # for the records that it has already fetched
     return _measure_loss(old, clients.read_topic(configure_client(copy.target), TOPIC))

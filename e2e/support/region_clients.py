@@ -20,7 +20,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 from e2e.support.kafka import Config, Read, producer_config, serve
 
 _TICK_SECONDS: Final = 0.25
-_DELIVERY_SECONDS: Final = 30
+_DELIVERY_SECONDS: Final = 10
 _KEYS: Final = 50
 _MOST_POLLED: Final = 10_000
 _QUIET: Final = {"log_level": 0, "log.queue": True}
@@ -80,11 +80,16 @@ class RegionClients:
         self._stops_producing.set()
         self._producing.result()
 
+    def stop_consuming(self) -> None:
+        """Stop the consumer. Do this before its broker dies, because librdkafka waits for a commit without a limit."""
+        self._stops_consuming.set()
+        self._consuming.result()
+
     def stop(self) -> None:
         """Stop both clients."""
         self._stops_consuming.set()
         self.stop_producing()
-        self._consuming.result()
+        self.stop_consuming()
         self._threads.shutdown()
 
     def list_committed(self) -> list[bytes]:
