@@ -22,6 +22,7 @@ from sluice.plan.admission_verdict import AdmissionVerdict
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.ownership import find_meant_cluster, name_in_kafka
 from sluice.plan.settings.deleted_cluster_messages import warn_of_unfinished_changes
+from sluice.plan.standby.admission import warn_of_standby_changes
 from sluice.plan.text import format_count
 from sluice.plan.window.admission import warn_of_long_windows
 from sluice.plan.window.lookup import DeletionWindows, parse_windows
@@ -67,6 +68,7 @@ def review_spec(
     if not refusals:
         warnings += sorted(known_conflicts(body) & known_conflicts(old))
         warnings += warn_of_long_windows(body, old, view.cluster, now)
+        warnings += warn_of_standby_changes(body, old)
         warnings += find_warnings(body, old, view)
         warnings += [f"{key} doesn't exist, but {advice}" for key, advice in view.missing_clusters.items() if advice]
     return AdmissionVerdict(refusals, warnings)

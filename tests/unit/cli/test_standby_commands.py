@@ -167,6 +167,16 @@ def test_status_and_dashboard_show_a_delay_that_grows_without_the_operator(regio
     assert summarise_cluster(regions.objects["west"], datetime.now(UTC)).as_json()["standby"]["delaySeconds"] >= 7200
 
 
+def test_doctor_and_dashboard_report_a_ready_standby_that_could_not_take_over(regions):
+    regions.change(report(switchoverBlockers=["topic refunds isn't archived"]))
+    [trouble] = summarise_object(regions.objects["west"], datetime.now(UTC)).troubles
+    assert (trouble.reason, trouble.message) == ("SwitchoverBlocked", "topic refunds isn't archived")
+
+
+def test_a_promotion_of_the_primary_points_to_the_standby(regions):
+    assert "Run this command for the standby" in run("standby switchover east", 1).output
+
+
 def test_an_object_that_waits_for_the_promotion_is_no_problem(regions):
     regions.change({"status": {"conditions": [make_condition("Ready", "False", "Standby")]}}, "main")
     run("status")

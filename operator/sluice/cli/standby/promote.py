@@ -64,6 +64,8 @@ async def run_promotion(kube: Kube, name: str, flags: PromotionFlags, namespace:
             kube, cluster, objects.is_spec_processed, seconds, poll_seconds=objects.POLL_SECONDS
         )
     if (standby := objects.get_standby(cluster)) is None:
+        if cluster.spec.restore_from is None:
+            fail(f"{name} isn't a standby. Run this command for the standby that should become the primary")
         fail(objects.explain_missing_standby(cluster))
     if standby.state is StandbyState.PROMOTED:
         if (ready := find_condition(cluster, ConditionType.READY)) and ready.reason == Reason.DEMOTED:

@@ -15,7 +15,7 @@ from sluice.api.topic import CLEANUP_POLICY
 from sluice.archive.errors import ArchiveError
 from sluice.engine.hold.observation import HoldObservation
 from sluice.engine.runtime.archives import NoArchiveError
-from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
+from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, ClusterStandbyError, UserError, WaitingError
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.tenants import find_tenant_error
@@ -55,6 +55,8 @@ async def check_hold_topics(context: Context, spec: RetentionHoldSpec, namespace
             described = await admin.each_topic(spec.topics)
     except ClusterRefusesNamespaceError:
         return None  # validation says so, for all kinds
+    except ClusterStandbyError as error:
+        return HoldVerdict(str(error), refused=False)
     except (WaitingError, KafkaError, KubeError, TimeoutError) as error:
         why = str(error) or f"Kafka didn't respond within {_ASK_SECONDS:g} s"
         return HoldVerdict(f"Sluice can't check the topics now, so wait until the hold is Ready: {why}", refused=False)

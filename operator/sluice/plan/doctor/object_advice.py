@@ -18,6 +18,7 @@ from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warn_of_full_disk
 from sluice.plan.cluster.volume_limits import read_grow_to
 from sluice.plan.doctor.finding import DoctorFinding, Severity, parse_time
+from sluice.plan.text import join_sentences
 from sluice.plan.user.client_restarts import TROUBLE
 
 LONG: Final = timedelta(minutes=15)
@@ -362,6 +363,7 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
         yield from _diagnose_condition(key, levels, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _diagnose_postponed(body, key, ready)
+        yield from _diagnose_standby(body, key)
         yield from _diagnose_reassignment(body, key, ready, conditions.get("Reconciling"), now)
     if key.kind == "Archive":
         for own in conditions.values():
@@ -395,6 +397,8 @@ def _diagnose_condition(key: Key, condition: Body, now: datetime, ended: str | N
         advice = Advice(Severity.WARNING, "the replay's start", ADVICE[Reason.ARCHIVE_NOT_FOUND].next)
     if key.kind == "MessagingCluster" and word in (Reason.AWAITING_APPROVAL, Reason.WORKERS_NOT_STARTED):
         advice = Advice(advice.severity, ADVICE[Reason.RESTORE_BLOCKED].blocks)
+    if key.kind == "MessagingCluster" and word in (Reason.SWITCHING_OVER, Reason.DEMOTED):
+        advice = replace(advice, next=_STANDBY)
     since = parse_time(ended) or parse_time(condition.get("lastTransitionTime"))
     severity = advice.severity
     if word == Reason.WAITING_FOR_NODES and since is not None and now - since < SOON:
@@ -513,6 +517,14 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
             what, blocks = warn_of_full_disk(disk, grow_to), "nothing yet, but a broker stops when its disk is full"
             then = format_command(_EDIT if grow_to is None else _DESCRIBE, key)
             yield DoctorFinding(severity, key, Reason.DISK_FILLING.value, what, blocks, then)
+
+
+def _diagnose_standby(body: Body, key: Key) -> Iterator[DoctorFinding]:
+    """A standby is ready while it follows, even if it is far behind or doesn't receive some of the topics."""
+    standby = (body["status"].get("restore") or {}).get("standby") or {}
+    if blockers := standby.get("switchoverBlockers"):
+        what, then = join_sentences(blockers), format_command(_STANDBY, key)
+        yield DoctorFinding(Severity.WARNING, key, "SwitchoverBlocked", what, "a switchover to this standby", then)
 
 
 def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFinding]:

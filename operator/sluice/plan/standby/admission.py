@@ -1,0 +1,42 @@
+"""Warnings for changes to a MessagingCluster that don't do to a standby what the user probably expects."""
+
+from __future__ import annotations
+
+from sluice.api.objects import Body, ready_condition
+from sluice.api.reasons import Reason
+from sluice.plan.standby.started import reports_standby
+
+
+def warn_of_standby_changes(body: Body, old: Body | None) -> list[str]:
+    """The warnings for an update of ``spec.restoreFrom``. None is a refusal, because Git may repeat any of them."""
+    wanted, before = (((of or {}).get("spec") or {}).get("restoreFrom") for of in (body, old))
+    if old is None or wanted == before:
+        return []
+    if not reports_standby(old):
+        if wanted and wanted.get("follow") and ready_condition(old).get("reason") == Reason.DEMOTED:
+            return ["a previous primary can't become a standby. To switch back, create a new cluster as the standby"]
+        return []
+    if wanted is None:
+        opened = (
+            "removing spec.restoreFrom permanently ends this standby, and opens it to clients without closing the"
+            " primary. Make sure that clients use only one of the two clusters"
+        )
+        return [opened]
+    promoted_id = (wanted.get("promote") or {}).get("standbyId")
+    return warn_of_ignored_fields(old["status"]["restore"]["standby"]["id"], promoted_id, follows=wanted.get("follow"))
+
+
+def warn_of_ignored_fields(standby_id: str, promoted_id: str | None, *, follows: bool | None) -> list[str]:
+    """Warnings about the fields ``follow`` and ``promote.standbyId`` if they don't apply to this standby."""
+    warnings = []
+    if not follows:
+        warnings.append(
+            "spec.restoreFrom.follow was removed, but the cluster remains a standby. To open the cluster, set follow"
+            " again and promote it"
+        )
+    if promoted_id not in (None, standby_id):
+        warnings.append(
+            f"spec.restoreFrom.promote has no effect, because its standbyId is {promoted_id}, and the id of this"
+            f" standby is {standby_id}"
+        )
+    return warnings

@@ -1,0 +1,50 @@
+"""The warnings for changes to a standby's spec."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from sluice.api.base import API_VERSION
+from sluice.plan.admission import ClusterView
+from sluice.plan.admission_review import review_spec
+
+FOLLOW = {"archive": {"name": "main"}, "follow": True}
+STANDBY = {"id": "s1", "state": "Following", "primaryKafkaId": "east", "timeline": 1}
+RESTORE = {"phase": "Running", "startTime": "2026-01-01T00:00:00Z", "standby": STANDBY}
+
+
+def list_warnings(before, wanted, status):
+    def make_cluster(restore_from):
+        spec = {"external": {"bootstrapServers": ["kafka:9092"]}}
+        spec |= {"restoreFrom": restore_from} if restore_from else {}
+        meta = {"name": "west", "namespace": "ns"}
+        return {"apiVersion": API_VERSION, "kind": "MessagingCluster", "metadata": meta, "spec": spec, "status": status}
+
+    verdict = review_spec(make_cluster(wanted), make_cluster(before), ClusterView(), datetime.now(UTC))
+    assert not verdict.refusals
+    return verdict.warnings
+
+
+@pytest.mark.parametrize(
+    ("wanted", "expected"),
+    [
+        (None, "without closing the primary"),
+        (FOLLOW | {"follow": False}, "remains a standby"),
+        (FOLLOW | {"promote": {"mode": "Switchover", "standbyId": "s0"}}, "the id of this standby is s1"),
+    ],
+)
+def test_a_change_that_is_no_promotion_gets_a_warning_until_the_standby_is_promoted(wanted, expected):
+    [warning] = list_warnings(FOLLOW, wanted, {"restore": RESTORE})
+    assert expected in warning
+    assert not list_warnings(FOLLOW, wanted, {"restore": RESTORE | {"phase": "Completed"}})
+
+
+def test_a_promotion_gets_no_warning():
+    wanted = FOLLOW | {"promote": {"mode": "Switchover", "standbyId": "s1"}}
+    assert not list_warnings(FOLLOW, wanted, {"restore": RESTORE})
+
+
+def test_a_previous_primary_cannot_follow_its_successor():
+    ready = {"type": "Ready", "status": "False", "reason": "Demoted", "lastTransitionTime": "2026-01-01T00:00:00Z"}
+    [warning] = list_warnings(None, FOLLOW, {"conditions": [ready]})
+    assert "create a new cluster" in warning
