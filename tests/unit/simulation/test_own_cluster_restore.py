@@ -54,8 +54,8 @@ def add_empty_kafka(simulation):
     accept_workers(simulation)
 
 
-@pytest.mark.parametrize("is_held", [False, True])
-def test_a_cluster_that_sluice_runs_is_restored_under_its_own_name(is_held):
+@pytest.mark.parametrize(("is_held", "forgets_identity"), [(False, False), (False, True), (True, False)])
+def test_a_cluster_that_sluice_runs_is_restored_under_its_own_name(is_held, forgets_identity):
     with Simulation((OwnCluster, ReplayWorkers, ClusterMoves, ArchiveOfOwnCluster), 2) as simulation:
         objects = {
             TOPIC: {"partitions": 1, "replicas": 1},
@@ -79,10 +79,16 @@ def test_a_cluster_that_sluice_runs_is_restored_under_its_own_name(is_held):
             simulation.delete(CLUSTER)
             simulation.wait(3)
         delete_by_label(simulation, "PersistentVolumeClaim")
-        simulation.delete(Key("Secret", CLUSTER.namespace, "demo-identity"))
+        identity = Key("Secret", CLUSTER.namespace, "demo-identity")
+        if not forgets_identity:
+            simulation.delete(identity)
         add_empty_kafka(simulation)
         simulation.edit(CLUSTER, {"restoreFrom": {"archive": {"name": ARCHIVE.name}}})
         simulation.annotate(CLUSTER, {"sluice.dev/paused": None})
+        if forgets_identity:
+            simulation.wait(3)
+            assert "Delete that Secret" in simulation.get_condition(CLUSTER)["message"]
+            simulation.delete(identity)
 
         assert simulation.moves.wait_until(lambda: simulation.is_ready(CLUSTER), 60)
         simulation.archive.await_point()

@@ -62,6 +62,7 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> ClusterI
             "matches these volumes, or delete the volumes if you don't need their data",
         )
     _refuse_moved(objects, stored)
+    _refuse_leftover(objects, stored)
     version = first_version(cluster.spec)
     if not stored.bootstrapped and not _has_run(objects) and not identity.starts_as_specified(stored, pools, version):
         # No node could start, as with a missing StorageClass: begin again from the present spec.
@@ -91,6 +92,19 @@ def _refuse_moved(objects: ClusterObjects, found: ClusterIdentity) -> None:
     home = identity.namespace_of(found)
     if home is not None and home != objects.cluster.namespace and not owns_nodes(objects):
         raise refuse_copy(objects, home)
+
+
+def _refuse_leftover(objects: ClusterObjects, found: ClusterIdentity) -> None:
+    """Start no restore or standby with the identity of a deleted cluster. Empty nodes would wait for its quorum."""
+    cluster = objects.cluster
+    has_volumes = any("deletionTimestamp" not in body["metadata"] for body in objects.all("PersistentVolumeClaim"))
+    if cluster.spec.restore_from and found.bootstrapped and not has_volumes and not owns_nodes(objects):
+        raise UserError(
+            Reason.IDENTITY_MISMATCH,
+            f"Secret {names.identity_secret(cluster.name)} remains from Kafka cluster {found.cluster_id}, whose"
+            " PersistentVolumeClaims are gone. Delete that Secret, so that Sluice can create a new Kafka cluster for"
+            " spec.restoreFrom. To start the earlier cluster from retained volumes instead, remove spec.restoreFrom",
+        )
 
 
 def _volumes(objects: ClusterObjects) -> list[VolumeRecord]:
