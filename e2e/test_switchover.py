@@ -41,6 +41,8 @@ def test_running_clients_move_to_a_standby_and_lose_nothing(
 
     for kind, name in (("topic", TOPIC), ("user", USER), ("consumergroup", GROUP)):
         west.space.wait_ready(f"{kind}.sluice.dev", name)
+    archived = west.space.wait_ready(archives.KIND, ARCHIVE)["status"]
+    assert archived["restorePoint"] >= archived["writerSince"], "the status shows a point of the new primary"
     space.wait_condition("messagingcluster", CLUSTER, "Ready", "False")
     space.wait(archives.KIND, ARCHIVE, lambda body: (body or {})["status"]["handover"].get("strandedOffsets") == 0)
     with pytest.raises(kafka.ProduceError, match=r"(?i)authorization"):

@@ -86,8 +86,10 @@ class ArchiveStatusWriter:
         scan.point = head if head.point else await scan.found.catalog.find_point()
         point = read_time(scan.point.point.time_ms) if scan.point and scan.point.point else None
         measure_restore_point(self._context, archive, point)
-        shown = archive.status.restore_point
+        shown, since = archive.status.restore_point, archive.status.writer_since
         is_outdated = point is not None and (shown is None or abs(point - shown) >= 2 * _EVERY)
+        # After a promotion, the Archive must not become ready while it shows a point of the previous primary.
+        is_outdated |= bool(shown and since and point and shown < since <= point)
         if is_outdated or abs(now - self._noted.get(archive.key, now - _EVERY)) >= _EVERY:
             held_back = summarize_held_back(scan.point.point) if scan.point and scan.point.point else None
             await scan.store(
