@@ -43,6 +43,12 @@ async def run_show(kube: Kube, name: str, output: str | None, namespace: str) ->
         for label, text in _list_facts(archive, now):
             print(escape_controls(f"{label + ':':<19}{text}"))
     ready = find_condition(archive, ConditionType.READY)
+    if ready is not None and ready.reason == Reason.STANDBY:
+        return print_note(
+            f"{name}: a standby's Archive isn't ready until the promotion. To check the archive, run this command for"
+            " the primary's Archive. To check the standby, use kubectl sluice standby show",
+            1,
+        )
     if ready is None or ready.status != "True":
         return 1
     if point and (now - point).total_seconds() * 1000 > milliseconds(archive.spec.late_after) + _STATUS_DELAY_MS:
@@ -98,7 +104,8 @@ def _list_facts(archive: Archive, now: datetime) -> Iterator[tuple[str, str]]:
     if status.last_commit is not None:
         yield "Last commit", f"{status.last_commit.number}, with the hash {status.last_commit.hash}"
     yield "Keep", spec.keep + (f", locked in {spec.lock.value} mode" if spec.lock else ", not locked")
-    in_secret = f"{status.root_key or 'not used yet'}, in Secret {spec.encryption.secret_name}"
+    unused = "used only for reading" if ready is not None and ready.reason == Reason.STANDBY else "not used yet"
+    in_secret = f"{status.root_key or unused}, in Secret {spec.encryption.secret_name}"
     yield "Root key", f"in {spec.encryption.vault.address}" if spec.encryption.vault else in_secret
     if run is not None and run.completion_time is None:
         yield "Verification", f"{run.percent or 0} % since {date(run.start_time)}"

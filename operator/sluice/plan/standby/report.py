@@ -14,6 +14,7 @@ from sluice.plan.restore.progress import Positions
 from sluice.plan.restore.status_messages import RestoreReport
 from sluice.plan.standby import promotion
 from sluice.plan.standby import status as standby_status
+from sluice.plan.standby.admission import warn_of_ignored_fields
 from sluice.plan.standby.handover import Handover
 from sluice.plan.standby.open_access import warn_of_open_standby
 from sluice.plan.standby.progress import StandbyProgress
@@ -60,7 +61,7 @@ def report_standby(
         failover_blockers=[*blockers.problems, *unfilled] or None,
         stop_clients_because=(primary and primary.stop_clients_because) or None,
     )
-    ignored = standby_status.warn_of_ignored_fields(spec, record)
+    ignored = warn_of_ignored_fields(record.id, spec.promote.standby_id if spec.promote else None, follows=spec.follow)
     following = f"this cluster is a standby of Kafka cluster {record.primary_kafka_id}"
     shown = {
         "message": decision.message

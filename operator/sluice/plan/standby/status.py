@@ -68,22 +68,6 @@ def report_standby_interruption(status: RestoreStatus, why: str, now: datetime) 
     return update_standby(status, delay_seconds=delay, switchover_blockers=[why], failover_blockers=[why])
 
 
-def warn_of_ignored_fields(spec: RestoreFrom, record: StandbyRecord) -> list[str]:
-    """Warnings about parts of the spec that don't apply to this standby."""
-    warnings = []
-    if not spec.follow:
-        warnings.append(
-            "spec.restoreFrom.follow was removed, but the cluster remains a standby. To open the cluster, set follow"
-            " again and promote it"
-        )
-    if spec.promote is not None and spec.promote.standby_id != record.id:
-        warnings.append(
-            f"spec.restoreFrom.promote has no effect, because its standbyId is {spec.promote.standby_id}, and the id of"
-            f" this standby is {record.id}"
-        )
-    return warnings
-
-
 def warn_of_other_topics(point: RestorePoint) -> list[str]:
     """A warning about the primary's topics that a restore point doesn't include."""
     if not point.others:

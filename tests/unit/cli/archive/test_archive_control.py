@@ -141,6 +141,16 @@ async def test_show_begins_with_the_trouble_and_does_not_vouch_for_older_checks(
     assert "True\n" not in told
 
 
+async def test_show_explains_that_the_archive_of_a_standby_is_not_ready(world):
+    await start(world)
+    world.has_operator = False
+    waiting = {"status": "False", "reason": "Standby"}
+    conditions = [one | waiting for one in world.status(MAIN)["conditions"] if one["type"] == "Ready"]
+    world.merge(MAIN, {"status": {"conditions": conditions, "rootKey": None}})
+    code, told = await run("show")
+    assert (code, "kubectl sluice standby show" in told, "used only for reading" in told) == (1, True, True)
+
+
 async def test_show_ends_as_incomplete_if_a_prefix_matches_no_topic(world):
     await start(world)
     world.merge(MAIN, {"spec": {"topics": {"all": None, "names": ["orders"], "prefixes": ["shop."]}}})
