@@ -15,6 +15,7 @@ from sluice.kafka.replay_positions import Position
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.standby.offset_map import MappedPartition, OffsetMapEncoder
+from sluice.plan.text import describe_partitions
 from sluice.worker.assignment import Assignment
 from sluice.worker.copy_loop import Session
 from sluice.worker.errors import BadPlanError, GaveUpError
@@ -23,6 +24,7 @@ from sluice.worker.partition import BatchDestination, Outbox, PartitionCopy
 from sluice.worker.restore.mounted_archive import MountedArchive
 from sluice.worker.selection.selected_batches import OutputBatch
 from sluice.worker.sink import BatchSink
+from sluice.worker.standby.overwritten_targets import CopiedEnd, find_overwritten_targets
 from sluice.worker.standby.source import RETRY_SECONDS, StandbySource
 
 _MOST_RUNS: Final = 250_000
@@ -64,8 +66,8 @@ class StandbySession(Session):
     ) -> None:
         """A worker's sessions share ``refusals``, the times at which partitions last rejected records.
 
-        They also share the ``truncated`` partitions, whose targets have lost records. If the transaction that finds
-        this out is aborted, its records take the lost offsets, so the next session couldn't find it out again.
+        They also share the ``truncated`` partitions, whose targets have lost records, because the transaction that
+        finds this out may be aborted.
         """
         standby, reading, slices = assignment.standby, assignment.archive, assignment.slices
         if standby is None or reading is None or not len(slices) == len(standby.commits) == len(assignment.bookmarks):
@@ -74,6 +76,8 @@ class StandbySession(Session):
         super().__init__(assignment, shard, source, sink, rate, on_progress)
         self._refusals, self._truncated, self._encoder = refusals, truncated, OffsetMapEncoder()
         self._mapped: dict[TopicPartition, MappedPartition] = {}
+        self._unchecked: dict[TopicPartition, CopiedEnd] = {}
+        """The ends that earlier sessions have committed, until this session first commits records after them."""
         for part, commit in zip(slices, standby.commits, strict=True):
             if part.shard == shard:
                 route = assignment.routes[part.topic]
@@ -101,12 +105,16 @@ class StandbySession(Session):
             p.map_offsets = partial(self._map_batch, p)
             if p.committed_as in self._truncated:
                 self._source.note_truncation(p)
+            elif p.in_target:
+                self._unchecked[p.committed_as] = CopiedEnd(p.route.target_id, p.in_target[-1])
         return [*self.partitions, self._map]
 
     def _map_batch(self, p: PartitionCopy, offsets: Sequence[int], target: int) -> None:
         if p.committed_as in self._truncated:
             return
-        if p.in_target and target < p.in_target[-1]:
+        earlier = self._unchecked.get(p.committed_as)
+        has_lost_marker = earlier is not None and target == earlier.offset
+        if has_lost_marker or (p.in_target and target < p.in_target[-1]):
             self._truncated.add(p.committed_as)
             self._source.note_truncation(p)
             p.bookmarks = ()  # a position, like the map, can only store target offsets that ascend
@@ -133,6 +141,7 @@ class StandbySession(Session):
         self._transaction_start = None  # also if a note has changed back, so that there was nothing to commit
 
     async def _end_transaction(self, positions: Mapping[TopicPartition, Position]) -> None:
+        await self._check_earlier_ends()
         for place, position in positions.items():
             if place not in self._truncated:
                 self._encoder.advance(self._mapped[place], position.offset)
@@ -144,6 +153,17 @@ class StandbySession(Session):
             self._map.queued_bytes += batch.size
             self._feeder.queued_bytes += batch.size  # the sink releases the bytes of every batch that it writes
         await super()._end_transaction(positions)
+
+    async def _check_earlier_ends(self) -> None:
+        """Prevent a commit that would hide lost records. The next session then reports their partitions."""
+        written = {
+            p.committed_as: self._unchecked.pop(p.committed_as)
+            for p in self.partitions
+            if p.committed_as in self._unchecked and p.in_target[-1] > self._unchecked[p.committed_as].offset
+        }
+        if written and (lost := await find_overwritten_targets(self._sink.contents, written, self._sink.producer_id)):
+            self._truncated.update(lost)
+            raise DoubtError(f"the standby has lost records that it had copied to {describe_partitions(sorted(lost))}")
 
     def _check(self) -> None:
         if self._source.is_waiting and self._transaction_start is None:

@@ -199,6 +199,32 @@ async def test_a_partition_that_has_lost_records_in_the_standby_stops_and_the_ot
     assert not await sites.check_translations({("orders", 1): range(8)})
 
 
+@pytest.mark.parametrize("is_lost", [True, False])
+@pytest.mark.parametrize("count", [1, 2, 3, 20])
+@with_sites
+async def test_the_aborted_records_of_a_killed_worker_hide_no_lost_records(sites, count, is_lost):
+    def kill_worker(call):
+        if call.api == "EndTxn" and not killed.done():
+            killed.cancel()
+            raise ConnectionResetError
+
+    await fill_three_records(sites)
+    if is_lost:
+        sites.standby.topics["orders"].partitions[0].elect_unclean(0)
+    sites.write("x" * count)
+    sites.write(partition=1)
+    await sites.archive()
+    sites.standby.before_request = kill_worker
+    async with sites.following():
+        [killed] = sites.tasks
+        await wait_until(killed.done)
+
+    async with sites.following():
+        await wait_until(lambda: sites.note(partition=1).commit == sites.head)
+    assert (sites.note().outdated == "Truncated") is is_lost
+    assert not sites.note(partition=1).outdated
+
+
 @pytest.mark.parametrize("is_filled", [True, False])
 @with_sites
 async def test_a_topic_is_outdated_if_a_commit_that_it_needs_has_expired(sites, is_filled):
