@@ -111,11 +111,15 @@ class CombinedReader:
         if (right := next(iter(self._denials), None)) is None:
             return None
         cause, advice = await self._describe_denial(right, [])
+        if self._pool is not None and await self._pool.is_standby():
+            return f"{cause}. {missing_permission_notes.USE_PRIMARY}"
         obstacles = await self._list_obstacles([right])
         return ". ".join([cause, advice or "Add that permission to the ACLs of a User", *obstacles])
 
     async def list_notes(self) -> list[str]:
         """A note for each missing right, and the remedy once. There is none if nothing is missing."""
+        if self._denials and self._pool is not None and await self._pool.is_standby():
+            return [*self.failures, missing_permission_notes.USE_PRIMARY]
         notes = [f"this view covers only {shown} that {self.identity} may describe" for shown in self._limits.values()]
         needs_rights = False
         for right, effects in self._denials.items():

@@ -30,6 +30,7 @@ class UserDirectory:
         users: all Users of the cluster in the namespace.
         obstacles: for each User that is known to be unusable, the reason.
         is_hidden: whether the person may not list the Users.
+        is_standby: whether the Users report that their cluster is a standby.
     """
 
     def __init__(self, kube: Kube, bodies: Sequence[Body], *, is_external: bool, is_hidden: bool = False) -> None:
@@ -39,6 +40,7 @@ class UserDirectory:
         self._working: set[_Listener] = set()
         self._failures = Counter[_Listener]()
         self.users = [read_user_acls(body, ready_condition(body), is_external=is_external) for body in bodies]
+        self.is_standby = any(ready_condition(body).get("reason") == Reason.STANDBY for body in bodies)
         self.obstacles = {name: f"{name} {why}" for name, body in self._bodies.items() if (why := _find_obstacle(body))}
 
     async def read_secrets(self, names: Sequence[str]) -> list[UserCredentials]:

@@ -164,6 +164,10 @@ class UserPool:
         unusable = [user for user in directory.users if user.name in directory.obstacles]
         return directory.list_obstacles(user.name for user in combine_users([*usable, *unusable], right).users)
 
+    async def is_standby(self) -> bool:
+        """Whether the cluster is a standby, where no change to a User gives access."""
+        return (await self._read_directory()).is_standby
+
     async def aclose(self) -> None:
         """Close all sessions."""
         opened, self._open = self._open, {}
