@@ -79,6 +79,7 @@ class Regions:
         self.add("MessagingCluster", "east", EXTERNAL)
         self.add("MessagingCluster", "west", EXTERNAL | {"restoreFrom": {"archive": {"name": "own"}, "follow": True}})
         self.add("Archive", "main", ARCHIVE)
+        self.add("Archive", "own", ARCHIVE | {"clusterRef": {"name": "west"}})
         self.change(
             report(id="s1", state="Following", primaryKafkaId="E", timeline=1, completeUntil=ago(40), delaySeconds=9)
         )
@@ -307,8 +308,27 @@ def test_cancelling_on_the_primary_reports_what_came_of_it(regions, later, code)
 def test_a_previous_primary_that_may_be_open_is_a_problem_until_restore_from_is_removed(regions):
     regions.change(report_promotion("Failover", state="MayBeOpen"))
     run("standby show west", 1)
+    assert "PreviousPrimaryMayBeOpen" in summarise_object(regions.objects["west"], datetime.now(UTC)).troubles[0].reason
     regions.change({"spec": {"restoreFrom": None}})
     run("standby show west")
+    assert not summarise_object(regions.objects["west"], datetime.now(UTC)).troubles
+
+
+def test_an_earlier_promotion_is_not_mistaken_for_the_result_of_a_later_one(regions):
+    regions.change(report_promotion() | request(SWITCHOVER))
+    assert "too late" in run("standby cancel west", 1).stderr
+    regions.change({"status": {"handover": {"stage": "Open", "message": "it has 1 standby"}}}, "own")
+    assert "run this command for the standby" in run("standby cancel west", 1).stderr
+    regions.change({"spec": {"restoreFrom": None}})
+    assert "Result" not in run("standby show west").stdout
+    del regions.objects["own"]
+    assert "it is the primary" not in run("standby show west", 3).output
+
+
+def test_a_primary_whose_archive_is_paused_may_have_been_replaced(regions):
+    regions.hand_over({"stage": "Open", "message": "it has 1 standby"})
+    regions.change({"metadata": {"annotations": {"sluice.dev/paused": "true"}}}, "main")
+    assert "can't notice a promotion" in run("standby show east", 3).stdout
 
 
 def test_stranded_records_are_replayed_to_the_cluster_with_the_new_primarys_kafka_id(regions):

@@ -22,16 +22,20 @@ async def run_cancellation(kube: Kube, name: str, dry_run: bool, seconds: float,
     cluster: Cluster = await get_resource(kube, objects.KIND, namespace, name)
     if objects.get_standby(cluster) is not None and not objects.is_promoted(cluster):
         return await _cancel_on_standby(kube, cluster, dry_run, seconds)
-    codes = []
-    for archive, handover in await objects.list_handovers(kube, cluster):
+    codes, handovers = [], await objects.list_handovers(kube, cluster)
+    for archive, handover in handovers:
         if handover.stage == HandoverStage.PROMOTED:
             fail(_explain_too_late(handover.new_primary))
         if handover.id is not None:
             codes.append(await _cancel_on_primary(kube, archive, handover.id, dry_run, seconds))
-    if not codes:
-        is_late = objects.is_promoted(cluster)
-        fail(_explain_too_late(name) if is_late else f"{name} reports no switchover, so there is nothing to cancel")
-    return max(codes)
+    if codes:
+        return max(codes)
+    if not handovers and objects.find_requested_promotion(cluster) is not None:
+        fail(_explain_too_late(name))
+    fail(
+        f"{name} reports no switchover, so nothing was cancelled. A request that is blocked or waits for approval"
+        " hasn't reached the primary yet. To cancel such a request, run this command for the standby"
+    )
 
 
 def _explain_too_late(new_primary: str | None) -> str:

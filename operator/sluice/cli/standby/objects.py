@@ -67,15 +67,16 @@ def explain_missing_standby(cluster: Cluster) -> str:
     return f"{cluster.name} isn't following a primary: {why}"
 
 
+async def list_archives(kube: Kube, cluster: Cluster) -> list[Archive]:
+    """The Archives that refer to the cluster."""
+    bodies = await kube.list(API_VERSION, "Archive", cluster.namespace)
+    return [await get_resource(kube, *key_of(body)) for body in bodies if cluster.key in clusters_of(body)]
+
+
 async def list_handovers(kube: Kube, cluster: Cluster) -> list[tuple[Archive, HandoverStatus]]:
     """The cluster's Archives that a standby follows, or has followed until its promotion."""
-    found = []
-    for body in await kube.list(API_VERSION, "Archive", cluster.namespace):
-        if cluster.key in clusters_of(body):
-            archive: Archive = await get_resource(kube, *key_of(body))
-            if archive.status.handover is not None:
-                found.append((archive, archive.status.handover))
-    return found
+    archives = await list_archives(kube, cluster)
+    return [(archive, handover) for archive in archives if (handover := archive.status.handover) is not None]
 
 
 async def patch_promotion(kube: Kube, cluster: Cluster, promote: Mapping[str, Any] | None) -> Cluster:

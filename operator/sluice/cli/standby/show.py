@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple
 
 from sluice.api.archive import HandoverStatus
+from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Archive, Cluster, Key, key_of
 from sluice.api.restore import RestoreStatus
 from sluice.api.standby import PreviousPrimaryState, StandbyState, StandbyStatus, StrandedRange
@@ -50,11 +51,11 @@ async def run_standby_show(kube: Kube, name: str, output: str | None, namespace:
     is_replaced = any(handover.stage == HandoverStage.PROMOTED for _, handover in handovers)
     own = None
     if restore and standby and not is_replaced and (summary := summarise_standby(restore, datetime.now(UTC))):
-        own = (
-            _show_standby(cluster, restore, standby, summary)
-            if is_following
-            else _show_promoted(cluster, restore, standby)
-        )
+        if is_following:
+            own = _show_standby(cluster, restore, standby, summary)
+        elif not handovers or cluster.spec.restore_from is not None:
+            await _require_archive(kube, cluster, restore)
+            own = _show_promoted(cluster, restore, standby)
     archives = [await _show_primary(kube, cluster, *pair) for pair in handovers]
     if not (sections := [own, *archives] if own else archives):
         fail(f"{objects.explain_missing_standby(cluster)}. None of its Archives reports a standby either")
@@ -83,6 +84,16 @@ async def run_stranded_replays(kube: Kube, name: str, output: str | None, namesp
     if not replays:
         print_note(handover.message)
     return _check_completeness(handover)
+
+
+async def _require_archive(kube: Kube, cluster: Cluster, restore: RestoreStatus) -> None:
+    """The result of a promotion remains in the status, and only an Archive reports that it no longer applies."""
+    if not await objects.list_archives(kube, cluster):
+        fail(
+            f"{cluster.name} was promoted at {restore.completion_time}, but it has no Archive, so Sluice can't check"
+            " whether another cluster has replaced it since",
+            INCOMPLETE,
+        )
 
 
 def _label_lines(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
@@ -156,18 +167,21 @@ def _show_promoted(cluster: Cluster, restore: RestoreStatus, standby: StandbySta
 
 async def _show_primary(kube: Kube, cluster: Cluster, archive: Archive, handover: HandoverStatus) -> _StandbySection:
     is_replaced, replays = handover.stage == HandoverStage.PROMOTED, await _build_replays(kube, cluster, handover)
+    paused = f"the Archive is paused, so Sluice can't notice a promotion. Remove its {PAUSED_ANNOTATION} annotation"
+    stale = paused if archive.paused and not is_replaced else None
     fields = [
         (
             "Old primary" if is_replaced else "Primary",
             f"{cluster.namespace}/{cluster.name}, with Archive {archive.name}",
         ),
+        ("Out of date", stale),
         ("State", handover.message),
         ("Standbys", None if is_replaced else ", ".join(handover.standbys)),
     ]
     advice = "To copy these records to the new primary, apply the following, which --replays prints on its own:"
     manifests = f"{advice}\n{format_documents(replays).rstrip()}" if replays else ""
     text = join_sections(format_fields(fields), _format_stranded(handover.stranded), manifests)
-    code = 0 if handover.stage == HandoverStage.OPEN else INCOMPLETE
+    code = 0 if handover.stage == HandoverStage.OPEN and not stale else INCOMPLETE
     if is_replaced:
         code = _check_completeness(handover) or (1 if replays or handover.may_have_more else 0)
     return _StandbySection(text, {"name": archive.name, **handover.manifest(), "replayJobs": replays}, code)

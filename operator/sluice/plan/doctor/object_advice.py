@@ -14,6 +14,7 @@ from sluice.api.objects import KINDS, Body, Key, is_paused, key_of, ready_condit
 from sluice.api.reading import read
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, ReplayPhase
+from sluice.api.standby import PreviousPrimaryState
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warn_of_full_disk
 from sluice.plan.cluster.volume_limits import read_grow_to
@@ -520,11 +521,15 @@ def _diagnose_disks(body: Body, key: Key, *, can_grow: bool) -> Iterator[DoctorF
 
 
 def _diagnose_standby(body: Body, key: Key) -> Iterator[DoctorFinding]:
-    """A standby is ready while it follows, even if it is far behind or doesn't receive some of the topics."""
-    standby = (body["status"].get("restore") or {}).get("standby") or {}
+    """The risks of a standby or a promoted cluster, which are both ready despite them."""
+    standby, then = (body["status"].get("restore") or {}).get("standby") or {}, format_command(_STANDBY, key)
     if blockers := standby.get("switchoverBlockers"):
-        what, then = join_sentences(blockers), format_command(_STANDBY, key)
+        what = join_sentences(blockers)
         yield DoctorFinding(Severity.WARNING, key, "SwitchoverBlocked", what, "a switchover to this standby", then)
+    previous = standby.get("previousPrimary") or {}
+    if previous.get("state") == PreviousPrimaryState.MAY_BE_OPEN and "restoreFrom" in body["spec"]:
+        blocks = "nothing, but records that clients write to the previous primary don't reach this cluster"
+        yield DoctorFinding(Severity.WARNING, key, "PreviousPrimaryMayBeOpen", previous["message"], blocks, then)
 
 
 def _diagnose_postponed(body: Body, key: Key, ready: Body) -> Iterator[DoctorFinding]:

@@ -70,7 +70,7 @@ def _describe_loss(loss: LossReport, incomplete: Sequence[str]) -> list[str]:
 def _describe_stranded(loss: LossReport) -> str:
     offsets, topics = sum(each.end - each.start for each in loss.stranded), {each.topic for each in loss.stranded}
     return (
-        f"the new primary is missing {format_count(offsets, 'offset')} of {name_items('topic', sorted(topics))}, which"
-        " the Archive's status.handover.stranded lists. Copy these records before retention deletes them, and stop this"
-        " cluster's consumers, because they can still read them"
+        f"the promotion didn't copy {format_count(offsets, 'offset')} of {name_items('topic', sorted(topics))}, which"
+        " the Archive's status.handover.stranded lists. Unless you have already done so, copy these records before"
+        " retention deletes them, and stop this cluster's consumers, because they can still read them"
     )
