@@ -28,14 +28,14 @@ async def run_cancellation(kube: Kube, name: str, dry_run: bool, seconds: float,
             fail(_explain_too_late(handover.new_primary))
         if handover.id is not None:
             codes.append(await _cancel_on_primary(kube, archive, handover.id, dry_run, seconds))
-    if codes:
-        return max(codes)
     if not handovers and objects.find_requested_promotion(cluster) is not None:
         fail(_explain_too_late(name))
-    fail(
-        f"{name} reports no switchover, so nothing was cancelled. A request that is blocked or waits for approval"
-        " hasn't reached the primary yet. To cancel such a request, run this command for the standby"
-    )
+    if not codes:
+        fail(
+            f"{name} reports no switchover, so nothing was cancelled. A request that is blocked or waits for approval"
+            " hasn't reached the primary yet. To cancel such a request, run this command for the standby"
+        )
+    return max(codes)
 
 
 def _explain_too_late(new_primary: str | None) -> str:
