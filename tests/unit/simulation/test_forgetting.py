@@ -43,11 +43,35 @@ def find_mentions(root, names):
     return found
 
 
-def delete_everything(simulation, *, force):
+def collect_uids(region):
+    """A set that also receives the UIDs of later objects."""
+    uids = {body["metadata"]["uid"] for kind in KINDS for body in region.kubernetes.peek_all(kind)}
+    region.kubernetes.watch(lambda _, body: uids.add(body["metadata"]["uid"]), KINDS)
+    return uids
+
+
+def delete_everything(region, *, force):
     for kind in sorted(KINDS, key=lambda kind: kind == "MessagingCluster"):
-        for body in list(simulation.kubernetes.peek_all(kind)):
-            simulation.kubernetes.delete(kind, body["metadata"]["namespace"], body["metadata"]["name"], force=force)
-        simulation.run(asyncio.sleep(5))
+        for body in list(region.kubernetes.peek_all(kind)):
+            region.kubernetes.delete(kind, body["metadata"]["namespace"], body["metadata"]["name"], force=force)
+        region.run(asyncio.sleep(5))
+
+
+def check_forgetting(region, uids):
+    operator = region.operator
+    assert find_mentions(operator.parts, uids)
+
+    delete_everything(region, force=False)
+    delete_everything(region, force=True)
+    region.loop.jump(3600)
+    region.run(asyncio.sleep(30))
+    assert operator.alive
+    left = find_mentions(operator.parts, uids)
+    series = [
+        s for family in operator.parts.metrics.registry.collect() for s in family.samples if "namespace" in s.labels
+    ]
+    assert not left, sorted(left)
+    assert not series, series
 
 
 @pytest.mark.parametrize(
@@ -55,25 +79,27 @@ def delete_everything(simulation, *, force):
 )
 def test_the_operator_forgets_deleted_objects(theme):
     with Simulation(THEMES[theme], seed=2) as simulation:
-        uids = {body["metadata"]["uid"] for kind in KINDS for body in simulation.kubernetes.peek_all(kind)}
-        simulation.kubernetes.watch(lambda _, body: uids.add(body["metadata"]["uid"]), KINDS)
+        uids = collect_uids(simulation)
         for act in _draw_acts(simulation, 25):
             if "operator" not in act.name:  # a new operator would remember nothing
                 act.perform(simulation)
         for subject in simulation.subjects:
             subject.heal()
         simulation.wait(30)
-        operator = simulation.operator
-        assert find_mentions(operator.parts, uids)
+        check_forgetting(simulation, uids)
 
-        delete_everything(simulation, force=False)
-        delete_everything(simulation, force=True)
-        simulation.loop.jump(3600)
-        simulation.run(asyncio.sleep(30))
-        assert operator.alive
-        left = find_mentions(operator.parts, uids)
-        series = [
-            s for family in operator.parts.metrics.registry.collect() for s in family.samples if "namespace" in s.labels
-        ]
-        assert not left, sorted(left)
-        assert not series, series
+
+@pytest.mark.parametrize("stage", ["Open", "Closing", "Promoted"])
+def test_the_operators_of_a_primary_and_its_standby_forget_deleted_objects(stage):
+    with Simulation(THEMES["standby"], seed=1) as simulation:
+        sites = simulation.sites
+        uids = {site: collect_uids(site.region) for site in sites.list_both()}
+        simulation.changes.leak_and_revoke()
+        simulation.following.catch_up()
+        if stage == "Closing":
+            simulation.promotions.write_request("Switchover")
+            assert sites.wait_until(lambda: not sites.primary.allows("Write"), 60)
+        elif stage == "Promoted":
+            simulation.promotions.heal()
+        for site in sites.list_both():
+            check_forgetting(site.region, uids[site] | {sites.standby.status["id"]})

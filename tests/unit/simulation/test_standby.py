@@ -49,6 +49,36 @@ def test_a_standby_that_the_archives_expiry_has_overtaken_is_filled_again():
         assert simulation.sites.standby.kafka.topics[ORDERS] is not first
 
 
+def test_lost_records_return_although_a_killed_worker_has_reused_their_offsets():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.following.catch_up()
+        first = simulation.sites.standby.kafka.topics[LEDGER]
+        simulation.outages.lose(side="standby", part="operator")
+        simulation.damage.cause(accident="lost records and workers", is_busy=True, then=40)
+        assert first.partitions[0].aborted
+        simulation.following.catch_up()
+        assert simulation.sites.standby.kafka.topics[LEDGER] is not first
+
+
+@pytest.mark.parametrize("accident", ["lost records", "added partition"])
+def test_a_failover_lists_a_topic_that_was_damaged_on_the_standby(accident):
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.following.catch_up()
+        simulation.promotions.fail_over(lost="region", accident=accident)
+        assert simulation.sites.primary.status["incomplete"] == [LEDGER]
+
+
+def test_records_at_offsets_that_a_primary_reuses_after_a_power_cut_are_stranded():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.following.catch_up()
+        simulation.promotions.fail_over(lost="region", is_power_cut=True)
+
+
+def test_a_primary_ignores_the_request_of_a_standby_that_is_gone():
+    with Simulation(STANDBY, EXTERNAL) as simulation:
+        simulation.promotions.leave_stale_request()
+
+
 def test_the_checks_notice_a_wrong_offset_a_missing_record_and_a_duplicate():
     with Simulation(STANDBY, EXTERNAL) as simulation:
         simulation.following.catch_up()

@@ -6,6 +6,7 @@
 ``comparison.py``  the differences between two Kafka clusters, from their journals alone
 ``following.py``   the promises of a standby that follows
 ``changes.py``     topics, settings, holds, Erasures, revocations, and days in which records expire
+``damage.py``      lost records, deleted topics and other accidents in the standby's own Kafka cluster
 ``outages.py``     killed operators and workers, and outages of the bucket, of brokers and of a region
 ``promotions.py``  switchovers, cancellations, failovers, and the way back
 ``stranded.py``    the previous primary after a failover
@@ -14,9 +15,10 @@
 
 from tests.simulation.subjects.standby.changes import PrimaryChanges
 from tests.simulation.subjects.standby.clients import MovingClients
+from tests.simulation.subjects.standby.damage import StandbyDamage
 from tests.simulation.subjects.standby.following import Following
 from tests.simulation.subjects.standby.outages import SiteOutages
 from tests.simulation.subjects.standby.promotions import Promotions
 from tests.simulation.subjects.standby.sites import Sites
 
-STANDBY = (Sites, MovingClients, SiteOutages, PrimaryChanges, Following, Promotions)
+STANDBY = (Sites, MovingClients, SiteOutages, PrimaryChanges, StandbyDamage, Following, Promotions)

@@ -94,8 +94,7 @@ class PrimaryChanges(Subject):
         end = log.end
         clients.write(log, [(f"lost-{next(self._numbers)}", "a value")])
         self.simulation.wait(12)
-        log.elect_unclean(end)
-        self._sites.history.note_election(log)
+        self._sites.elect_unclean(log, end)
         self._write_updates(name)
 
     @action(2, when=lambda changes, name: _exists(changes, name) and not changes.held, name=_NAMES)

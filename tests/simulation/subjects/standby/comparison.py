@@ -10,8 +10,9 @@ from tests.simulation.subjects.archives.model import list_values_between, read_c
 from tests.simulation.subjects.standby.clients import GROUPS
 
 _ONCE = "a standby has only committed records, unchanged, once and in order"
+_REPORTED = "a failover has all that was archived, or lists the topic as incomplete"
 _SAME_RECORD = "a group continues at the record where it committed"
-_POLICY = "cleanup.policy"
+_POLICY, _RETENTION = "cleanup.policy", "retention.ms"
 _OWN_SETTINGS = (_POLICY, "retention.", "message.timestamp.", "max.message.bytes")
 """The settings in which a standby differs until its promotion."""
 
@@ -58,7 +59,7 @@ class PartitionComparison:
 
     def find_missing(self, check, is_due=lambda _: True):
         if missing := list(filter(is_due, self.list_missing())):
-            causes = {self.copies[one].cause if one in self.copies else "never copied" for one in missing}
+            causes = {(self.copies[one].cause or "lost") if one in self.copies else "never copied" for one in missing}
             yield check, f"{self._name} is missing {len(missing)} records ({sorted(causes)}), first {missing[0]}"
 
     def find_stale_values(self):
@@ -142,14 +143,31 @@ class ClusterComparison:
                 yield check, f"it doesn't have {source.name}"
                 continue
             old, new = source.topic, self._targets[source].topic
-            keys = (
-                old.config | new.config if is_promoted else [k for k in old.config if not k.startswith(_OWN_SETTINGS)]
-            )
+            keys = [key for key in old.config if not key.startswith(_OWN_SETTINGS)]
+            if is_promoted:  # the brokers' default retention may differ
+                keys = {*old.config, *new.config} - {_RETENTION}
+                if old.number(_RETENTION) != new.number(_RETENTION):
+                    yield check, f"{old.name} has {_RETENTION}={new.number(_RETENTION)}, not {old.number(_RETENTION)}"
             compacts = {"compact" in topic.setting(_POLICY) for topic in (old, new)}
             if len(old.partitions) != len(new.partitions):
                 yield check, f"{old.name} has {len(new.partitions)} of {len(old.partitions)} partitions"
             if len(compacts) > 1 or any(old.config.get(key) != new.config.get(key) for key in keys):
                 yield check, f"{old.name} has {new.config} instead of {old.config}"
+
+    def find_unreported_differences(self, incomplete, is_due, offsets_since, equal_at):
+        """After a failover, every topic that isn't listed as ``incomplete`` has the records that were due.
+
+        The archive may not include a topic yet that was created after the clusters were last equal.
+        """
+        for source in self._sources:
+            target = self._targets.get(source)
+            if source.name in incomplete or (target is None and source.topic.created >= equal_at):
+                continue
+            if target and len(target.topic.partitions) > len(source.topic.partitions):
+                yield _REPORTED, f"{source.name} has more partitions than on the primary"
+            for partition in (one for one in self.partitions if one.place[0] == source.name):
+                yield from partition.find_missing(_REPORTED, is_due)
+                yield from partition.find_wrong_offsets(offsets_since)
 
     def _identify_source(self, target):
         """The primary's topic that has the target's first record, or otherwise the last one before the target."""
@@ -161,7 +179,7 @@ class ClusterComparison:
             and one.topic.created <= target.topic.created
         ]
         for copy in target.list_all()[:1] if len(namesakes) > 1 else ():
-            for source in namesakes:
+            for source in reversed(namesakes):  # as a standby, the primary may have filled the topic twice
                 if any(read_content(one.record) == read_content(copy.record) for one in source.list_all()):
                     return source
         return namesakes[-1]

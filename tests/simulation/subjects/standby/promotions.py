@@ -9,15 +9,22 @@ from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.standby.clients import TRANSACTIONAL_ID
 from tests.simulation.subjects.standby.comparison import ClusterComparison
+from tests.simulation.subjects.standby.damage import ACCIDENTS
 from tests.simulation.subjects.standby.following import read_time
 from tests.simulation.subjects.standby.outages import SIDES
 from tests.simulation.subjects.standby.sites import APP, LEDGER, LEDGER_TOPIC
-from tests.simulation.subjects.standby.stranded import check_stranded_records, replay_stranded_records
+from tests.simulation.subjects.standby.stranded import (
+    check_stranded_records,
+    replay_stranded_records,
+    reuse_copied_offsets,
+)
 
 _REASON = "INC-4711"
 _STEPS = range(8)
 """A step is an object that an operator adds to the agreement in the bucket, or a change of the primary's ACLs."""
 _FAULTS = (None, "kill operator", "kill operator", "kill pods", "operator", "bucket", "responses", "broker", "kafka")
+_ACCIDENTS = (*ACCIDENTS, *[None] * len(ACCIDENTS))
+_UNARCHIVED = "invoices"
 _MOST_PROMOTIONS = 2
 _STATUS_SECONDS = 60
 """A promoted cluster looks at the bucket so often."""
@@ -55,13 +62,16 @@ class Promotions(Subject):
         side=SIDES,
         fault=_FAULTS,
         writes=(1, 2, 3, 5, 8, 13),
-        twist=(None, None, "approval", "super user", "command"),
+        twist=(None, None, "approval", "super user", "command", "unarchived topic"),
+        accident=_ACCIDENTS,
     )
-    def switch_over(self, step=0, side="standby", fault=None, writes=1, twist=None):
+    def switch_over(self, step=0, side="standby", fault=None, writes=1, twist=None, accident=None):
         """The switchover is requested in whatever state the standby is. The fault comes after so many steps."""
         with self.simulation.clients.keep_busy():
             self._request_switchover(twist)
             self._await_steps(step)
+            if accident and self._sites.primary.kind != "unclosable" and self._sites.primary.allows("Read"):
+                self.simulation.damage.cause(accident=accident, then=0)  # before the standby's last checks
             self._interrupt(side, fault, writes)
             self._await_promotion()
         self._check_previous_primary()
@@ -77,7 +87,7 @@ class Promotions(Subject):
             self._await_steps(step)
             if side == "primary":
                 self._cancel_on_primary()
-            self._write_request(None)
+            self.write_request(None)
             self._interrupt("primary", writes and "kill operator", writes)
             simulation.wait(10)
             sites.expect("a cancelled switchover leaves one cluster open", self._is_decided)
@@ -97,8 +107,10 @@ class Promotions(Subject):
         lost=("region", "region", "bucket", "operator", None),
         step=(None, None, None, None, *_STEPS[1:5]),
         writes=(None, None, 1, 2, 3, 5, 8, 13, 21),
+        accident=_ACCIDENTS,
+        is_power_cut=(False, True),
     )
-    def fail_over(self, lost, step=None, writes=None):
+    def fail_over(self, lost, step=None, writes=None, accident=None, is_power_cut=False):
         """The primary loses something, with a ``step`` during a switchover. Its clients write while they can."""
         simulation, sites = self.simulation, self._sites
         primary, standby = sites.list_both()
@@ -112,17 +124,38 @@ class Promotions(Subject):
                 simulation.outages.lose(side="primary", part=lost, then=0)
             simulation.outages.heal_site(standby)
             self._archived_until = read_time(primary.region.get_status(ARCHIVE)["restorePoint"])
-            self._write_request("Failover")
+            if accident and step is None:
+                simulation.damage.cause(accident=accident, then=0)
+            self.write_request("Failover")
             if writes:
                 simulation.outages.kill_after(side="standby", victim="operator", writes=writes, then=0)
             self._await_promotion()
             if standby.status["previousPrimary"]["state"] != "MayBeOpen" and primary.allows("Write"):
                 simulation.violate("the new primary reports that the old one may be open", sites.describe())
+            if is_power_cut and lost == "region" and step is None:
+                reuse_copied_offsets(simulation)
             simulation.outages.heal()
             simulation.wait(5)
         self._check_previous_primary()
         replay_stranded_records(simulation)
         self._turn_around()
+
+    @action(0.7, when=lambda promotions: promotions._sites.primary.kind != "unclosable")
+    def leave_stale_request(self):
+        """The standby's region is lost after it has requested a switchover. The primary sees the request much later."""
+        simulation, sites, outages = self.simulation, self._sites, self.simulation.outages
+        simulation.following.catch_up(then=0)
+        outages.lose(side="primary", part="operator", then=0)
+        self.write_request("Switchover")
+        sites.expect("a standby requests its switchover", lambda: sites.standby.status["state"] == "SwitchingOver")
+        outages.lose(side="standby", part="region", then=0)
+        simulation.skip(900, looks=1)
+        outages.heal_site(sites.primary)
+        if sites.wait_until(lambda: not sites.primary.allows("Write"), 25):
+            simulation.violate("a primary doesn't close for a standby that is gone", sites.describe())
+        self.write_request(None)
+        sites.expect("a cancelled switchover leaves one cluster open", self._is_decided)
+        self._mode = None
 
     def heal(self):
         """Every history ends with a switchover, which shows whether the standby was right."""
@@ -147,12 +180,26 @@ class Promotions(Subject):
         if twist == "approval":
             self._is_unapproved = True
             standby.region.edit(CLUSTER, {"replayPolicy": {"approvals": 1}})
+        if twist == "unarchived topic":
+            primary.kafka.create_topic(_UNARCHIVED)
+            primary.kafka.produce(_UNARCHIVED, 0, "a value")
         if twist == "command":
             self._run_switchover_command(*["--clients-stopped"] * len(fields))
         else:
-            self._write_request("Switchover", **fields)
+            self.write_request("Switchover", **fields)
         if twist == "approval":
             self._approve()
+        if twist == "unarchived topic":
+            self._leave_topic_behind()
+
+    def _leave_topic_behind(self):
+        standby, entry = self._sites.standby, f"topics/{_UNARCHIVED}"
+        self._is_unapproved = True
+        self._sites.expect(
+            "a switchover asks before it leaves a topic behind", lambda: entry in (standby.restore.get("missing") or ())
+        )
+        self._is_unapproved = False
+        standby.region.edit(CLUSTER, {"restoreFrom": {"allowMissing": [entry]}})
 
     def _run_switchover_command(self, *flags):
         self.simulation.clients.stop()
@@ -169,7 +216,7 @@ class Promotions(Subject):
         sites.expect(
             "a standby reports that ACLs can't close the primary", lambda: "stopClientsBecause" in sites.standby.status
         )
-        self._write_request("Switchover")
+        self.write_request("Switchover")
         self._mode = None
         self.simulation.wait(15)
         clients.stop()
@@ -186,7 +233,7 @@ class Promotions(Subject):
         self._is_unapproved = False
         standby.region.command(*approve, user="bob")
 
-    def _write_request(self, mode, **fields):
+    def write_request(self, mode, **fields):
         standby = self._sites.standby
         request = mode and {"mode": mode, "standbyId": standby.status["id"], "reason": _REASON, "clientsStopped": None}
         self._mode = mode or self._mode
@@ -278,12 +325,12 @@ class Promotions(Subject):
             yield from partition.find_erased(changes.hidden)
         if self._sites.standby.status.get("promotion") == self._mode == "Failover":
             self._safe_until = until = max(self._archived_until, simulation.following.equal_at)
-            for partition in comparison.partitions:
-                if partition.place[0] in comparison.list_followed_topics():
-                    yield from partition.find_missing(
-                        "a failover has all archived records", lambda one: simulation.clients.was_readable(one, until)
-                    )
-                yield from partition.find_wrong_offsets(until - _POINT_SECONDS)
+            yield from comparison.find_unreported_differences(
+                self._sites.standby.status.get("incomplete") or (),
+                lambda one: simulation.clients.was_readable(one, until),
+                until - _POINT_SECONDS,
+                simulation.following.equal_at,
+            )
             return
         self._safe_until = simulation.now
         if primary.kind != "unclosable" and (primary.allows("Write") or primary.allows("Read")):

@@ -106,7 +106,7 @@ class Site:
             CLUSTER: region.cluster.spec | {"keys": {}} | cluster_fields,
             ARCHIVE: archive,
             APP: USER_SPEC,
-            LEDGER_TOPIC: {"clusterRef": CLUSTER_REF, "partitions": 1, "replicas": 1, "config": {"retention.ms": "-1"}},
+            LEDGER_TOPIC: {"clusterRef": CLUSTER_REF, "replicas": 1, "config": {"retention.ms": "-1"}},
         }
         for key, spec in specs.items():
             assert region.apply(*key, spec), region.notices[-1]
@@ -195,6 +195,8 @@ class Sites(Subject):
         simulation.keep(patch.object(cloud_store, "open_cloud_store", self._open_store))
         simulation.label = next(self._labels)
         self.primary = self._add_site(simulation)
+        if self.primary.kind != "managed" and simulation.seed % 3 == 0:
+            self.primary.kafka.static_config["log.retention.ms"] = str(365 * DAY * 1000)
 
     def begin(self):
         self.primary.apply_manifests()
@@ -213,6 +215,10 @@ class Sites(Subject):
         self.simulation.regions.remove(self.primary.region)
         self.simulation.kafkas.remove(self.primary.kafka)
         self.primary, self.standby = self.standby, None
+
+    def elect_unclean(self, log, end):
+        log.elect_unclean(end)
+        self.history.note_election(log)
 
     def list_both(self):
         return [site for site in (self.primary, self.standby) if site]

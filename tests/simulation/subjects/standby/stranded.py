@@ -8,10 +8,24 @@ from tests.simulation.subjects.archives.storage import ARCHIVE
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.replays.workers import ENDED
 from tests.simulation.subjects.standby.comparison import ClusterComparison, is_present
+from tests.simulation.subjects.standby.sites import LEDGER, PREFIX
 
 _NEW_PRIMARY = Key(CLUSTER.kind, CLUSTER.namespace, "new-primary")
 _COPIED = "the printed ReplayJobs copy each stranded record once"
 _EXACT = "the previous primary reports exactly the records that the new one doesn't have"
+
+
+def reuse_copied_offsets(simulation):
+    """The lost primary starts without the last record that the standby has copied, and a producer continues."""
+    primary, clients = simulation.sites.primary, simulation.clients
+    primary.kafka.unreachable = False
+    clients.end_transaction()
+    log = primary.kafka.find_partition(LEDGER, 0)
+    [ledger] = [one for one in ClusterComparison(simulation).partitions if one.place == log.place]
+    last = max((one.record.offset for one in ledger.copies), default=0)
+    end = max([0, *(batch.last + 1 for batch in log.batches if batch.control and batch.last < last)])
+    simulation.sites.elect_unclean(log, end)
+    clients.write(log, [(key, "a value") for key in clients.keys])
 
 
 def check_stranded_records(simulation):
@@ -27,6 +41,8 @@ def replay_stranded_records(simulation):
     if standby.kind == "managed" or not standby.status["previousPrimary"].get("stranded"):
         return
     _create_missing_partitions(primary, standby)
+    for name in region.get_status(ARCHIVE)["handover"].get("compacted") or ():
+        standby.kafka.set_config(name, {"message.timestamp.type": None})  # the replay refuses LogAppendTime
     primary.put_secret("sluice-login", {"username": "sluice", "password": "secret"})
     region.apply(*_NEW_PRIMARY, {"external": standby.region.cluster.spec["external"]})
     sites.await_ready(primary, _NEW_PRIMARY)
@@ -78,8 +94,11 @@ def _find_wrong_ranges(simulation):
     if old != new or old[0] is None:
         yield f"the clusters report {old} and {new}"
     ranges = {(one["topic"], one["partition"]): range(one["start"], one["end"]) for one in old[1]}
-    if ranges and standby.status["promotion"] == "Switchover":
+    if any(name.startswith(PREFIX) for name, _ in ranges) and standby.status["promotion"] == "Switchover":
         yield f"a switchover has left {ranges}"
+    incomplete = [name for name in standby.status.get("incomplete") or () if name.startswith(PREFIX)]
+    if incomplete and not reports[0].get("mayHaveMore"):
+        yield f"the report claims to be complete, but {incomplete} are incomplete"
     for partition in ClusterComparison(simulation).partitions:
         offsets = ranges.get(partition.place, ())
         for one in partition.list_missing():
