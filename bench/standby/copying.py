@@ -28,24 +28,24 @@ async def measure_catching_up(copy: RunningCopy, records: int) -> dict[str, floa
     An open transaction hides the backlog while it is written, so no process has to be stopped or started.
     """
     places = [TopicPartition(TOPIC, number) for number in range(PARTITIONS)]
+    starts = {place.partition: end for place, end in (await copy.target_admin.stable_offsets(places)).items()}
 
     async def sum_ends() -> int:
         return sum((await copy.target_admin.stable_offsets(places)).values())
 
     def count_records() -> int:
-        return sum(map(len, clients.committed(configure_client(copy.target), TOPIC)))
+        return sum(map(len, clients.committed(configure_client(copy.target), TOPIC, starts=starts)))
 
-    end, count = await sum_ends() + records, await asyncio.to_thread(count_records) + records
     blocker = await asyncio.to_thread(_hide_backlog, copy, records)
     watches = [Watch(process.pid) for process in copy.processes]
     await asyncio.to_thread(blocker.abort_transaction, PATIENCE)
 
     async def has_caught_up() -> bool:
-        return await sum_ends() >= end
+        return await sum_ends() >= sum(starts.values()) + records
 
     await copy.wait(has_caught_up, "the backlog is copied")
     runs, reached = [watch.read() for watch in watches], await sum_ends()
-    assert await asyncio.to_thread(count_records) == count, "the target doesn't have each record once"
+    assert await asyncio.to_thread(count_records) == records, "the target doesn't have each record once"
     assert await sum_ends() == reached, "transaction markers were taken for the last records"
     return {
         "records": records,

@@ -214,7 +214,9 @@ def read_topic(
     return found
 
 
-def committed(config: Config, topic: str, *, timeout: float = PATIENCE) -> Iterator[list[Message]]:
+def committed(
+    config: Config, topic: str, *, timeout: float = PATIENCE, starts: Mapping[int, int] | None = None
+) -> Iterator[list[Message]]:
     """The same, some messages at a time as the library gives them: for topics that don't fit into memory as records."""
     # librdkafka wants a group's name even when no group is used.
     consumer = Consumer(
@@ -229,7 +231,9 @@ def committed(config: Config, topic: str, *, timeout: float = PATIENCE) -> Itera
     )
     try:
         ends = _ends(consumer, topic, timeout)
-        consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in ends])
+        consumer.assign(
+            [TopicPartition(topic, number, starts[number] if starts else OFFSET_BEGINNING) for number in ends]
+        )
         yield from _until(consumer, ends, topic, timeout)
     finally:
         consumer.close()
