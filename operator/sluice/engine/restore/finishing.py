@@ -193,7 +193,7 @@ async def _restore_markers(current: RestorePass, record: RestoreRecord) -> list[
     if held := [name for name in revocation_and_hold_acls.list_held_topics(plan) if name not in with_hold]:
         warnings.append(
             f"{name_items('topic', held, 'are')} under a retention hold, so all records are kept. Apply the"
-            " RetentionHold objects again"
+            " RetentionHold objects again. If such an object exists but was released, delete it first"
         )
     if record.status.standby is not None or is_standby(cluster):  # its Users already have logins
         if not external:

@@ -19,6 +19,7 @@ from sluice.engine.restore.planning import apply_restore_policies
 from sluice.engine.restore.step import JOURNAL, block_restore
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
+from sluice.engine.standby.archive_selection import check_archive_selection
 from sluice.engine.standby.settings import apply_standby_settings
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.workers import StandbyWorkers, require_fitting_assignment
@@ -72,6 +73,7 @@ async def follow_topics(
     with step.collect_problems():
         found |= await _add_partitions(step, workers, newest, wanted)
     await apply_standby_settings(step, found)
+    check_archive_selection(step, found)
     if refused := sorted({place.topic for place, position in step.positions.items() if position.note.is_refused}):
         step.problems.append(
             f"the standby has rejected records of {name_items('topic', refused)}, and the workers are retrying. If this"

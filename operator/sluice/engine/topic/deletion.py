@@ -33,6 +33,7 @@ from sluice.kube.errors import AlreadyExistsError
 from sluice.plan.hold.held_topics import TopicHold, describe_held_topic
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace, find_owners
+from sluice.plan.standby.started import is_standby
 from sluice.plan.tenant.prefixes import Tenancy
 from sluice.plan.topic.adoption import has_open_creation, topic_origin
 from sluice.plan.topic.changes import is_reserved, kafka_name
@@ -74,6 +75,10 @@ async def _undo(context: Context, key: Key, topics: Sequence[Topic]) -> Errors:
 async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -> Errors:
     doomed, errors = _find_unclaimed(context, topics)
     if not doomed:
+        return errors
+    if is_standby(cluster):  # a Topic from the time before this standby would otherwise wait for the promotion
+        for topic in doomed:
+            _warn_of_kept_topic(context, topic, "a standby deletes a topic only when its primary does")
         return errors
     admin: KafkaAdmin = await context.clusters.connect(doomed[0].spec.cluster_ref, doomed[0].namespace)
     described = await admin.each_topic([kafka_name(topic) for topic in doomed])

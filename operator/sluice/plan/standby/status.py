@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import datetime
 from typing import Final
 
@@ -78,6 +78,15 @@ def warn_of_other_topics(point: RestorePoint) -> list[str]:
             f" include or hadn't finished copying, such as {join_some(point.other_names)}"
         )
     ]
+
+
+def warn_of_unselected_topics(names: Collection[str]) -> list[str]:
+    """A warning about copied topics that the standby's own Archive doesn't select."""
+    message = (
+        f"{name_items('topic', sorted(names))} won't be archived after a promotion. Use the same spec.topics in the"
+        " Archives of both regions, and the same labels and residency in their Topic objects"
+    )
+    return [message] if names else []
 
 
 def report_standby_end(

@@ -15,7 +15,7 @@ from sluice.journal import audit, ledger
 from sluice.journal.internal_topic import InternalTopic
 from sluice.plan.standby.started import is_being_filled
 from tests.unit.engine.hold.test_reconciler import policy, release
-from tests.unit.engine.restore.restores import advance, story
+from tests.unit.engine.restore.restores import advance, pass_time, story
 from tests.unit.engine.restore.test_objects_afterwards import reconcile_often
 from tests.unit.engine.standby.standby_status import show_promoted, show_standby
 from tests.unit.engine.standby.standbys import check_copy, follow, promote, start_standby
@@ -44,6 +44,26 @@ async def test_an_object_reports_the_standby_and_can_be_deleted_without_a_reques
     await world.settle(key)
     assert not world.exists(key)
     assert not world.asked
+
+
+async def test_a_topic_object_from_before_the_standby_can_be_deleted_and_leaves_the_copy():
+    world = World(TopicReconciler)
+    await world.settle(key := world.put("Topic", "orders", {"partitions": 1, "deletionPolicy": "Delete"}))
+    show_standby(world)
+    world.delete(key)
+    await world.settle(key)
+    assert (world.exists(key), "orders" in world.kafka.topics) == (False, True)
+    assert "only when its primary does" in "".join(world.find_events("TopicKept"))
+
+
+@story
+async def test_a_standby_warns_of_copied_topics_that_its_own_archive_does_not_select(world):
+    await start_standby(world)
+    for name, expected in (("other", ["topic orders won't be archived after a promotion"]), ("orders", [])):
+        world.merge(*world.find_keys("Archive"), {"spec": {"topics": {"all": None, "names": [name]}}})
+        await pass_time(world, 60)
+        warnings = (await advance(world, 1, workers=False)).get("warnings", [])
+        assert [each.partition(". ")[0] for each in warnings if "won't be archived" in each] == expected
 
 
 async def test_the_start_and_the_promotion_wake_all_objects_and_progress_wakes_none():
