@@ -39,7 +39,9 @@ async def read_numbers(region: Region, topic: str) -> list[int]:
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def started(kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Regions]:
+async def shared_regions(
+    kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempPathFactory
+) -> AsyncIterator[Regions]:
     async with open_regions(kubeconfig, s3, tmp_path_factory.mktemp("following")) as regions:
         await asyncio.gather(*(regions.primary.create_topic(topic) for topic in (*FILLED, *EMPTY)))
         await asyncio.gather(*(regions.primary.write(topic, range(100)) for topic in FILLED))
@@ -51,11 +53,11 @@ async def started(kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempP
 
 
 @pytest_asyncio.fixture(loop_scope="module")
-async def regions(started: Regions) -> Regions:
+async def regions(shared_regions: Regions) -> Regions:
     """Both regions, running even if an earlier test has failed during an outage."""
-    await started.primary.recover()
-    await started.standby.recover()
-    return started
+    await shared_regions.primary.recover()
+    await shared_regions.standby.recover()
+    return shared_regions
 
 
 async def test_a_group_in_an_emptied_partition_reads_the_next_record_that_is_written(regions: Regions) -> None:

@@ -35,7 +35,9 @@ History = list[RegionClients]
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def started(kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Regions]:
+async def shared_regions(
+    kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempPathFactory
+) -> AsyncIterator[Regions]:
     async with open_regions(kubeconfig, s3, tmp_path_factory.mktemp("promotions")) as regions:
         for topic, partitions in {BUSY: 3, QUIET: 1, STRANDED: 2}.items():
             await regions.primary.create_topic(topic, partitions)
@@ -46,9 +48,9 @@ async def started(kubeconfig: Path, s3: S3Server, tmp_path_factory: pytest.TempP
 
 
 @pytest_asyncio.fixture(loop_scope="module")
-async def regions(started: Regions) -> Regions:
-    await ensure_standby(started)
-    return started
+async def regions(shared_regions: Regions) -> Regions:
+    await ensure_standby(shared_regions)
+    return shared_regions
 
 
 @pytest.fixture(scope="module")
