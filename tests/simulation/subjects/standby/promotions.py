@@ -123,7 +123,8 @@ class Promotions(Subject):
             if lost:
                 simulation.outages.lose(side="primary", part=lost, then=0)
             simulation.outages.heal_site(standby)
-            self._archived_until = read_time(primary.region.get_status(ARCHIVE)["restorePoint"])
+            archive = primary.region.get_status(ARCHIVE)
+            self._archived_until = read_time((archive.get("heldBack") or {}).get("since") or archive["restorePoint"])
             if accident and step is None:
                 simulation.damage.cause(accident=accident, then=0)
             self.write_request("Failover")
@@ -203,6 +204,7 @@ class Promotions(Subject):
 
     def _run_switchover_command(self, *flags):
         self.simulation.clients.stop()
+        self.write_request(None)  # an earlier try may still be blocked
         self.simulation.following.catch_up(then=0)
         self._mode = "Switchover"
         arguments = (CLUSTER.name, "-n", CLUSTER.namespace, "--reason", _REASON, *flags)

@@ -43,6 +43,8 @@ def replay_stranded_records(simulation):
     _create_missing_partitions(primary, standby)
     for name in region.get_status(ARCHIVE)["handover"].get("compacted") or ():
         standby.kafka.set_config(name, {"message.timestamp.type": None})  # the replay refuses LogAppendTime
+    for name in standby.list_topics():  # stranded records keep their timestamps
+        standby.kafka.set_config(name, {"message.timestamp.before.max.ms": None})
     primary.put_secret("sluice-login", {"username": "sluice", "password": "secret"})
     region.apply(*_NEW_PRIMARY, {"external": standby.region.cluster.spec["external"]})
     sites.await_ready(primary, _NEW_PRIMARY)
