@@ -19,6 +19,7 @@ TEXT: Final = (ROOT / "bench" / "README.md").read_text(encoding="utf-8")
         "replay",
         "search",
         "archive",
+        "standby",
         "contracts",
         "failover",
         "balance",
