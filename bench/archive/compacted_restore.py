@@ -16,7 +16,7 @@ from bench.archive.copies import count_records
 from bench.archive.operated_restore import restore_by_operator, start_api_server
 from bench.archive.programs import PATIENCE_SECONDS
 from bench.archive.scene import ArchiveServers, BenchArchive
-from e2e.support.kafka import committed
+from e2e.support.kafka import read_in_batches
 from sluice.plan.kafka_types import TopicDescription
 
 _PARTITIONS: Final = 2
@@ -55,7 +55,7 @@ def _watch_disk(servers: ArchiveServers, topic: str, stop: threading.Event) -> i
 
 
 def _read_state(servers: ArchiveServers, topic: str) -> dict[bytes, int]:
-    found = committed({"bootstrap.servers": servers.plain.bootstrap}, topic)
+    found = read_in_batches({"bootstrap.servers": servers.plain.bootstrap}, topic)
     return {message.key(): hash(message.value()) for messages in found for message in messages}
 
 

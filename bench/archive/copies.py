@@ -26,7 +26,7 @@ from bench.archive.scene import (
 from bench.common import until
 from bench.replay.inputs import INPUTS, PARTITIONS, Input, fill
 from bench.replay.replays import planned
-from e2e.support.kafka import committed
+from e2e.support.kafka import read_in_batches
 from sluice.kafka.records.batch import split_batches
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 
@@ -115,7 +115,7 @@ class CopyContest:
     def _digest_records(self, topic: TopicDescription) -> dict[int, tuple[int, int]]:
         """By partition, the number of records and a checksum of their keys, values and times, in their order."""
         counts, sums = [0] * PARTITIONS, [0] * PARTITIONS
-        for messages in committed({"bootstrap.servers": self.servers.plain.bootstrap}, topic.name):
+        for messages in read_in_batches({"bootstrap.servers": self.servers.plain.bootstrap}, topic.name):
             for message in messages:
                 number = message.partition()
                 counts[number] += 1

@@ -15,7 +15,7 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from bench.balance.workload import PARTITIONS, LoadedPartition, Place
-from e2e.support.kafka import Config, committed, producer_config, serve
+from e2e.support.kafka import Config, producer_config, read_in_batches, serve
 from e2e.support.waiting import PATIENCE, wait_until
 
 RecordId = tuple[str, int, int]
@@ -91,7 +91,7 @@ class Witness:
 
     def read_stored(self) -> Counter[RecordId]:
         """All records of the topics, read again from the beginning: new replicas must have the history, too."""
-        batches = (batch for topic in TOPICS for batch in committed(self._config, topic))
+        batches = (batch for topic in TOPICS for batch in read_in_batches(self._config, topic))
         return Counter(_identify(message) for batch in batches for message in batch)
 
     def _write(self) -> None:

@@ -100,7 +100,7 @@ class Fleet:
 
     def load(self) -> Load:
         """The clients' logs, compared with the topic. To be called when they have stopped."""
-        batches = kafka.committed(self._scene.cluster.client(), self._part)
+        batches = kafka.read_in_batches(self._scene.cluster.client(), self._part)
         stored = Counter((message.value() or b"").decode() for batch in batches for message in batch)
         named = {
             pod: {login: one for (login, client), one in self._named.items() if client == address}

@@ -34,7 +34,7 @@ async def measure_catching_up(copy: RunningCopy, records: int) -> dict[str, floa
         return sum((await copy.target_admin.stable_offsets(places)).values())
 
     def count_records() -> int:
-        return sum(map(len, clients.committed(configure_client(copy.target), TOPIC, starts=starts)))
+        return sum(map(len, clients.read_in_batches(configure_client(copy.target), TOPIC, starts=starts)))
 
     blocker = await asyncio.to_thread(_hide_backlog, copy, records)
     watches = [Watch(process.pid) for process in copy.processes]

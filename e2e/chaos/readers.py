@@ -32,7 +32,7 @@ class Log:
             kafka.ReadError: it can't be.
         """
         log = cls()
-        for messages in kafka.committed(config, topic):
+        for messages in kafka.read_in_batches(config, topic):
             for message in messages:
                 key, value, partition, offset = _parts(message)
                 if (numbers := log.numbers.get(key)) is None:

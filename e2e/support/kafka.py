@@ -208,13 +208,13 @@ def read_topic(
         ReadError: nothing more came for ``timeout`` seconds, and it wasn't the end; or the broker refused.
     """
     found: list[Read] = []
-    for messages in committed(config, topic, timeout=timeout):
+    for messages in read_in_batches(config, topic, timeout=timeout):
         found += map(_read, messages)
         progress(len(found))
     return found
 
 
-def committed(
+def read_in_batches(
     config: Config, topic: str, *, timeout: float = PATIENCE, starts: Mapping[int, int] | None = None
 ) -> Iterator[list[Message]]:
     """The same, some messages at a time as the library gives them: for topics that don't fit into memory as records."""
