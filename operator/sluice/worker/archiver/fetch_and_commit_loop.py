@@ -56,8 +56,8 @@ _BASE_TURN: Final = 4
 _BURST_BYTES: Final = 64 * 1024 * 1024
 """A broker has had a *burst* if it returned so many bytes of new records before the writer caught up with it.
 
-A burst is committed immediately, so that a standby can start to copy it. Steady traffic stays below this size, because
-the writer catches up every second. That matters, since each additional commit makes later restores slower.
+A burst is committed immediately, so that a standby can start to copy it. Each additional commit makes later restores
+slower. The writer catches up every second, so steady traffic adds commits only from about this size a second.
 """
 _PAUSE_SHARE: Final = 0.1
 """The pause after a small Fetch, and before a survey that an error asks for, as a share of the commits' interval."""
