@@ -39,6 +39,12 @@ def test_a_change_that_is_no_promotion_gets_a_warning_until_the_standby_is_promo
     assert not list_warnings(FOLLOW, wanted, {"restore": RESTORE | {"phase": "Completed"}})
 
 
+def test_a_comparison_of_manifests_warns_of_the_removal_although_it_has_no_status():
+    [warning] = list_warnings(FOLLOW, None, {})
+    assert warning.startswith("unless this cluster has been promoted, removing spec.restoreFrom")
+    assert not list_warnings(FOLLOW | {"follow": False}, None, {})
+
+
 def test_a_promotion_gets_no_warning():
     wanted = FOLLOW | {"promote": {"mode": "Switchover", "standbyId": "s1"}}
     assert not list_warnings(FOLLOW, wanted, {"restore": RESTORE})

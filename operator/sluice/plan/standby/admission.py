@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from sluice.api.objects import Body, ready_condition
 from sluice.api.reasons import Reason
 from sluice.plan.standby.started import reports_standby
+
+_OPENS: Final = (
+    "removing spec.restoreFrom permanently ends this standby, and opens it to clients without closing the primary. Make"
+    " sure that clients use only one of the two clusters"
+)
 
 
 def warn_of_standby_changes(body: Body, old: Body | None) -> list[str]:
@@ -15,13 +22,11 @@ def warn_of_standby_changes(body: Body, old: Body | None) -> list[str]:
     if not reports_standby(old):
         if wanted and wanted.get("follow") and ready_condition(old).get("reason") == Reason.DEMOTED:
             return ["a previous primary can't become a standby. To switch back, create a new cluster as the standby"]
+        if wanted is None and before and before.get("follow") and not old.get("status"):  # an earlier manifest
+            return [f"unless this cluster has been promoted, {_OPENS}"]
         return []
     if wanted is None:
-        opened = (
-            "removing spec.restoreFrom permanently ends this standby, and opens it to clients without closing the"
-            " primary. Make sure that clients use only one of the two clusters"
-        )
-        return [opened]
+        return [_OPENS]
     promoted_id = (wanted.get("promote") or {}).get("standbyId")
     return warn_of_ignored_fields(old["status"]["restore"]["standby"]["id"], promoted_id, follows=wanted.get("follow"))
 
