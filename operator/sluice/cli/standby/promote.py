@@ -184,7 +184,8 @@ def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
         )
     if (stall := _find_stall(cluster)) is not None:
         print_note(stall)
-        return print_note(f"The request remains in the spec. {flags.advise(cluster)}", 1)
+        cancel = flags.format_command(cluster, "standby", "cancel")
+        return print_note(f"The request remains in the spec. To remove it, run: {cancel}", 1)
     if cluster.paused:
         print_note(f"the {flags.noun} is waiting, because {_describe_step(cluster)}")
     else:

@@ -36,7 +36,9 @@ async def approve_promotion(step: StandbyPass, wanted: Promotion, newest: Number
     needed = max(
         apply_restore_policies(current, step.archive, list(record.topics)), primary.approvals if primary else 0
     )
-    plan_hash, named = hash_promotion(spec, record), f"{cluster.name} -n {cluster.namespace}"
+    plan_hash = hash_promotion(spec, record)
+    # Without --plan, the command would also approve a failover that has replaced this request in the meantime.
+    named = f"{cluster.name} --plan {plan_hash} -n {cluster.namespace}"
     # A break-glass without a plan counts only for the first plan, which was the start of the standby.
     first = ReplayApproval(plan_hash=record.id, needed=0)
     ruling = decide_approval(named, cluster.annotations, needed, plan_hash, first, RESTORE)
