@@ -1,6 +1,7 @@
 """The objects that wait for a standby's promotion, and the readers of its journal."""
 
 import json
+from datetime import timedelta
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -10,6 +11,7 @@ from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.replay.reconciler import ReplayJobReconciler
 from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.handlers.index_and_admission_dispatch import Dispatcher
 from sluice.journal import audit, ledger
 from sluice.journal.internal_topic import InternalTopic
@@ -54,6 +56,21 @@ async def test_a_topic_object_from_before_the_standby_can_be_deleted_and_leaves_
     await world.settle(key)
     assert (world.exists(key), "orders" in world.kafka.topics) == (False, True)
     assert "only when its primary does" in "".join(world.find_events("TopicKept"))
+
+
+async def test_a_deletion_window_waits_on_a_standby():
+    world = World(TopicReconciler, DeletedTopicReconciler)
+    spec = {"partitions": 1, "deletionPolicy": "Delete", "deletionWindow": "1d"}
+    await world.settle(key := world.put("Topic", "orders", spec))
+    show_standby(world)
+    world.delete(key)
+    await world.settle(key)
+    (window,) = world.find_keys("DeletedTopic")
+    world.now += timedelta(days=2)
+    async with world.run_loop() as loop:
+        await until(lambda: world.status(window).get("conditions") and loop.idle)
+    assert world.condition(window) == ("False", "Standby")
+    assert (world.exists(key), "orders" in world.kafka.topics) == (False, True)
 
 
 @story
