@@ -121,6 +121,15 @@ class OffsetMap:
         self._recent_runs += _RANGE_RUNS + len(known.runs) // 3
 
 
+async def find_needing_older_half(
+    admin: KafkaAdmin, shard: int, starts: Mapping[MappedPartition, int]
+) -> list[MappedPartition]:
+    """The partitions whose ``starts`` prevent trimming the map's partition ``shard`` up to its middle."""
+    (log,) = await _open_logs(admin, [shard])
+    head = await log.read_middle_head()
+    return [partition for partition, start in starts.items() if head and head.starts_after(partition, start)]
+
+
 @dataclass(frozen=True)
 class _MapLog:
     """The offsets ``[start, end)`` of one partition of the map. An open transaction may follow them."""
@@ -176,6 +185,11 @@ class _MapLog:
                         searches.append((head.offset, record.offset + 1, end, later))
                     offsets, high, end = earlier, head.offset, head.offset
             yield first, end, offsets
+
+    async def read_middle_head(self) -> OffsetMapRecord | None:
+        """The first record of the page in the middle of the log."""
+        record = await self._read_first((self.start + self.end) // 2, self.end)
+        return None if record is None else await self._read_head(record)
 
     async def _read_head(self, record: OffsetMapRecord) -> OffsetMapRecord | None:
         head = record if record.starts else await self._read_first(record.page, record.page + 1)

@@ -1,7 +1,7 @@
 """The operator's process for managed clusters whose Kafka nodes aren't pods, but already run on loopback.
 
 Only the steps that create and restart nodes are left out. With the argument ``--quick``, the intervals that a standby
-waits for are shorter.
+waits for are shorter. With ``--small-map``, the offset map reaches its size limit after a few records.
 """
 
 from __future__ import annotations
@@ -28,6 +28,10 @@ _QUICK: Final = {
     "sluice.engine.archive.writer.WriterAssignment": partial(WriterAssignment, commit_seconds=3.0),
     "sluice.engine.standby.reconciler._GROUPS_EVERY": timedelta(seconds=5),
 }
+_SMALL_MAP: Final = {
+    "sluice.plan.standby.map_size._LARGE_BYTES": 0,
+    "sluice.engine.standby.offsets._TRIM_MAP_EVERY": timedelta(seconds=5),
+}
 
 
 async def _reconcile_without_nodes(self: ClusterReconciler, cluster: Cluster) -> Outcome:
@@ -48,6 +52,7 @@ if __name__ == "__main__":
     with ExitStack() as stack:
         stack.enter_context(patch.object(ClusterReconciler, "_reconcile_managed", _reconcile_without_nodes))
         stack.enter_context(patch.object(KafkaClients, "_read_own_settings", _read_loopback_settings))
-        for name, value in _QUICK.items() if "--quick" in sys.argv else ():
-            stack.enter_context(patch(name, value))
+        for flag, values in {"--quick": _QUICK, "--small-map": _SMALL_MAP}.items():
+            for name, value in values.items() if flag in sys.argv else ():
+                stack.enter_context(patch(name, value))
         sys.exit(run_until_signal())

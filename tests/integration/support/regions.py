@@ -58,7 +58,7 @@ class Region:
         self.kubelet = PlayedKubelet(world, folder)
         self.super_user: clients.Config = {"bootstrap.servers": kafka.bootstrap, "log_level": 0}
         self.operator: Process | None = None
-        self._quick = quick
+        self.operator_flags = ["--quick"] if quick else []
 
     def start_operator(self, *also_watched: Region) -> None:
         """Start the operator, after killing the one that is running."""
@@ -74,7 +74,7 @@ class Region:
             "SLUICE_METRICS_PORT": str(free_port()),
             "SLUICE_WEBHOOK_PORT": str(free_port()),
         }
-        command = [sys.executable, "-m", "tests.integration.support.region_operator", *["--quick"] * self._quick]
+        command = [sys.executable, "-m", "tests.integration.support.region_operator", *self.operator_flags]
         self.operator = Process(command, self.folder / "operator.log", os.environ | settings)
 
     def kill_operator(self) -> None:

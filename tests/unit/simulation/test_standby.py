@@ -2,6 +2,7 @@
 
 import pytest
 
+from sluice.manifests.names import OFFSET_MAP_TOPIC
 from tests.simulation.simulation import Simulation, ViolationError
 from tests.simulation.subjects.standby import STANDBY
 from tests.simulation.subjects.standby.clients import SLOW
@@ -10,6 +11,7 @@ from tests.simulation.subjects.standby.sites import CUSTOMERS, LEDGER, ORDERS
 
 EXTERNAL, UNCLOSABLE_PRIMARY, MANAGED_STANDBY = 1, 2, 3
 """Seeds, by the clusters that they choose."""
+SMALL_OFFSET_MAP = 16
 
 
 def test_a_switchover_to_a_managed_cluster_survives_the_death_of_the_closing_operator():
@@ -47,6 +49,22 @@ def test_a_standby_that_the_archives_expiry_has_overtaken_is_filled_again():
         simulation.changes.pass_days(days=8)
         simulation.following.catch_up()
         assert simulation.sites.standby.kafka.topics[ORDERS] is not first
+
+
+def test_the_offset_map_stops_growing_although_some_topics_never_lose_their_first_record():
+    with Simulation(STANDBY, SMALL_OFFSET_MAP) as simulation:
+        simulation.following.catch_up()
+        sites, sizes = simulation.sites, []
+        for _ in range(12):
+            for _ in range(3):
+                for log in sites.primary.kafka.topics[ORDERS].partitions:
+                    simulation.clients.write(log, [("customer", "a value")])
+                simulation.wait(10)
+            simulation.changes.delete_records(name=ORDERS, part=1, then=10)
+            sizes.append(sum(log.size for log in sites.standby.kafka.topics[OFFSET_MAP_TOPIC].partitions))
+            simulation.skip(3600, looks=1)
+        assert max(sizes[6:]) < 1.3 * max(sizes[:6]), sizes
+        simulation.promotions.switch_over()
 
 
 def test_lost_records_return_although_a_killed_worker_has_reused_their_offsets():

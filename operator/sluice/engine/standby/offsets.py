@@ -10,7 +10,6 @@ from typing import Final
 from sluice.engine.restore.finishing import commit_restored_groups
 from sluice.engine.standby.step import StandbyPass
 from sluice.journal import audit
-from sluice.journal.offset_map import MappedPartition
 from sluice.plan.archive.commits import RestorePoint
 from sluice.plan.kafka_types import SHARE, TopicPartition
 from sluice.plan.restore.frozen_plan import WORKERS_GROUPS
@@ -22,7 +21,6 @@ from sluice.plan.standby.groups import (
     translate_primary_groups,
 )
 from sluice.plan.standby.handover import FinalState
-from sluice.plan.standby.record import StandbyRecord
 from sluice.plan.standby.topics import TRUNCATED, find_truncated_topics
 from sluice.plan.times import format_ms
 
@@ -70,7 +68,7 @@ async def follow_offsets(
 
 async def _trim_map(step: StandbyPass, offsets: PrimaryOffsets) -> None:
     """Sluice's own topics never lose their first records, so only their groups keep parts of the map."""
-    mapped, positions = _name_in_map(step.record), step.positions
+    mapped, positions = step.record.mapped, step.positions
     needed = {mapped[at]: min(of, default=positions[at].offset) for at, of in offsets.list_by_partition().items()}
     await step.known.offset_map.trim(
         step.current.admin, needed, {mapped[at]: positions[at] for at in mapped.keys() & positions.keys()}
@@ -78,16 +76,9 @@ async def _trim_map(step: StandbyPass, offsets: PrimaryOffsets) -> None:
     step.note_done("map")
 
 
-def _name_in_map(record: StandbyRecord) -> dict[TopicPartition, MappedPartition]:
-    return {
-        place: MappedPartition(record.topics[place.topic].target_id, place.partition, fill.commit, fill.shard)
-        for place, fill in record.fills.items()
-    }
-
-
 async def _translate(step: StandbyPass, offsets: PrimaryOffsets) -> dict[TopicPartition, dict[int, int]]:
     """The standby's offsets for those of the primary. A topic for which the map has none is marked for a refill."""
-    record, mapped, wanted = step.record, _name_in_map(step.record), offsets.list_by_partition()
+    record, mapped, wanted = step.record, step.record.mapped, offsets.list_by_partition()
     asked = {mapped[place]: {at for at in of if at > record.fills[place].start} for place, of in wanted.items()}
     positions = {name: step.positions[place] for place, name in mapped.items() if place in step.positions}
     found = await step.known.offset_map.translate(step.current.admin, asked, positions)

@@ -20,6 +20,7 @@ from sluice.engine.restore.step import JOURNAL, block_restore
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.ignored_broker_settings import find_ignored_settings_error
 from sluice.engine.standby.archive_selection import check_archive_selection
+from sluice.engine.standby.map_size import find_topics_enlarging_map
 from sluice.engine.standby.settings import apply_standby_settings
 from sluice.engine.standby.step import StandbyPass
 from sluice.engine.standby.workers import StandbyWorkers, require_fitting_assignment
@@ -34,6 +35,7 @@ from sluice.plan.kafka_types import NewTopic, TopicDescription, TopicPartition
 from sluice.plan.restore import targets
 from sluice.plan.standby.record import StandbyTopic
 from sluice.plan.standby.topics import (
+    ENLARGES_MAP,
     EXTRA_PARTITIONS,
     add_fills,
     decide_removal,
@@ -130,10 +132,10 @@ async def _remove_topics(
 ) -> None:
     catalog, reasons = step.repository.catalog, {}
     erased = find_erased_topics(step.record, catalog.amendments.erased)
+    optional = dict.fromkeys(await find_topics_enlarging_map(step, wanted), ENLARGES_MAP)
     for name, topic in step.record.topics.items():
-        if (
-            removal := decide_removal(topic, wanted.get(name), found.get(name), newest, step.positions, erased)
-        ) is None:
+        needed = decide_removal(topic, wanted.get(name), found.get(name), newest, step.positions, erased)
+        if (removal := needed or optional.get(name)) is None:
             continue
         if not removal.is_urgent:
             archived = await assess_topic(catalog, newest.number, wanted[name])

@@ -13,6 +13,7 @@ from sluice.manifests.names import content_hash
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.standby.handover import PromotionRequest
+from sluice.plan.standby.offset_map import MappedPartition
 
 
 class PartitionFill(NamedTuple):
@@ -109,6 +110,14 @@ class StandbyRecord:
         """The fill of each partition."""
         topics = self.topics.values()
         return {place: fill for topic in topics for place, fill in zip(topic.places, topic.fills, strict=True)}
+
+    @cached_property
+    def mapped(self) -> dict[TopicPartition, MappedPartition]:
+        """Each partition as the offset map refers to it."""
+        return {
+            place: MappedPartition(self.topics[place.topic].target_id, place.partition, fill.commit, fill.shard)
+            for place, fill in self.fills.items()
+        }
 
     @cached_property
     def plan(self) -> RestorePlan:

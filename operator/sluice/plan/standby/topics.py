@@ -37,6 +37,9 @@ class TopicRemoval(NamedTuple):
     is_urgent: bool
 
 
+ENLARGES_MAP: Final = TopicRemoval("it prevents trimming the offset map, which has grown larger than the topic", False)
+
+
 def list_wanted_topics(
     topics: Sequence[TopicAtPoint], primary_defaults: Mapping[str, str], own_defaults: Mapping[str, str]
 ) -> dict[str, TopicAtPoint]:

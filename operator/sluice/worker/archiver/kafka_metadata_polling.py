@@ -14,12 +14,12 @@ from sluice.kafka.admin.groups import GroupAdmin
 from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.admin.transactions import TransactionAdmin
 from sluice.kafka.errors import NO_ACLS, KafkaError
+from sluice.kafka.partition_sizes import read_partition_sizes
 from sluice.kafka.record_errors import RefusedError
 from sluice.plan.archive.commits import MOST_OTHER_NAMES, RESTORE_POINTS, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.writer_full_copy_decisions import list_other_topics, select_recorded_acls
 from sluice.plan.kafka_types import SHARE, AclBinding, ConfigValue, TopicDescription, TopicPartition
 from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
-from sluice.worker.archiver.partition_sizes import read_partition_sizes
 
 _COMPACTION: Final = ("cleanup.policy", "delete.retention.ms")
 _DEFAULT_DELETE_RETENTION_MS: Final = 86_400_000

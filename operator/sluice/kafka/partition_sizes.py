@@ -1,4 +1,4 @@
-"""The sizes of partitions on their leaders' disks. A restore point has them, to tell what has to fit."""
+"""The sizes of partitions on their leaders' disks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ log = logging.getLogger(__name__)
 async def read_partition_sizes(
     admin: RequestChannel, places: Mapping[TopicPartition, PartitionDescription]
 ) -> dict[TopicPartition, int]:
-    """The sizes that the leaders tell. Some services tell none, and a restore point is whole without them."""
+    """The sizes that the leaders report. Some services report none, so callers have to work without them."""
     led: dict[int, dict[str, list[int]]] = {}
     for place, partition in places.items():
         if partition.leader is not None:
@@ -31,7 +31,7 @@ async def read_partition_sizes(
         try:
             response = await admin.read(request, f"disks of broker {leader}", node=leader)
         except KafkaError as error:
-            log.debug("the restore point doesn't include the partition sizes: %s", error.message)
+            log.debug("broker %d doesn't report the sizes of its partitions: %s", leader, error.message)
             return
         for topic in (topic for folder in response.results for topic in folder.topics):
             for replica in (partition for partition in topic.partitions if not partition.is_future_key):

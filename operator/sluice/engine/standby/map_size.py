@@ -1,0 +1,57 @@
+"""Measures a standby's offset map, and the topics that prevent trimming it. `plan.standby.map_size` has the rule."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import timedelta
+from typing import Final
+
+from sluice.engine.standby.step import StandbyPass
+from sluice.journal.offset_map import find_needing_older_half
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.partition_sizes import read_partition_sizes
+from sluice.manifests.names import OFFSET_MAP_TOPIC
+from sluice.plan.archive.commits import TopicAtPoint
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.standby.map_size import is_worth_refilling, list_large_map_partitions
+from sluice.plan.standby.progress import assess_progress
+from sluice.plan.standby.promotion import find_wanted_promotion
+
+_EVERY: Final = timedelta(hours=1)
+_RECENT_MS: Final = 120_000
+
+
+async def find_topics_enlarging_map(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> set[str]:
+    """The topics to fill again now, so that the next trimming frees at least half of a large partition of the map."""
+    if not step.is_due("map size", _EVERY) or not await _can_afford_refill(step, wanted):
+        return set()
+    step.note_done("map size")  # first, so that an error here doesn't keep the standby from following
+    admin, record, names = step.current.admin, step.record, set[str]()
+    copied = {topic.target_id: topic for topic in record.topics.values() if not topic.is_journal}
+    for shard, size in list_large_map_partitions(await _read_sizes(admin, [OFFSET_MAP_TOPIC])).items():
+        starts = {
+            record.mapped[place]: start
+            for topic in copied.values()
+            if topic.name in wanted
+            for place, start in zip(topic.places, wanted[topic.name].starts, strict=False)
+        }
+        needing = {copied[each.topic_id].name for each in await find_needing_older_half(admin, shard, starts)}
+        if needing and is_worth_refilling([record.topics[n] for n in needing], await _read_sizes(admin, needing), size):
+            names |= needing
+    return names
+
+
+async def _can_afford_refill(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> bool:
+    """A true copy is given up only while recent records are arriving, and no promotion is requested."""
+    current, progress = step.current, assess_progress(step.record, wanted, step.positions)
+    if not current.is_ready or progress.filling or find_wanted_promotion(current.restore_from, step.record):
+        return False
+    applied = await step.read_point_before(progress.commit)
+    return applied is not None and current.context.archives.read_clock_ms() - applied.point.time_ms < _RECENT_MS
+
+
+async def _read_sizes(admin: KafkaAdmin, names: Iterable[str]) -> dict[TopicPartition, int]:
+    topics = await admin.describe_topics(sorted(names))
+    return await read_partition_sizes(
+        admin, {TopicPartition(name, each.id): each for name, topic in topics.items() for each in topic.partitions}
+    )
