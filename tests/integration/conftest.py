@@ -48,6 +48,7 @@ TOGETHER: Final = {
 LONGEST: Final = (
     "standby/test_promotions.py",
     "standby/test_following.py",
+    "standby/test_moving_in.py",
     "replay workers",
     "cluster/test_broker_fencing.py",
     "user/test_logins.py",

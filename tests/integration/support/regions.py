@@ -41,7 +41,7 @@ ARCHIVE: Final = "main"
 USER: Final = "shop"
 """The User of the clients. It may use the topics, groups and transactional ids that start with its name."""
 _BROKER: Final = {"log.cleaner.backoff.ms": "2000", "log.retention.check.interval.ms": "2000"}
-_AUTHORIZER: Final = {
+AUTHORIZER: Final = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
     "ssl.principal.mapping.rules": "RULE:^CN=([^,]+).*$/$1/",
@@ -187,7 +187,7 @@ class Regions:
     async def start_region(self, *, external: bool = False, follows: bool = False) -> Region:
         """Start a region with an empty Kafka cluster. An ``external`` one has neither TLS nor an authorizer."""
         self._count += 1
-        folder, config = self.folder / f"region-{self._count}", _BROKER | ({} if external else _AUTHORIZER)
+        folder, config = self.folder / f"region-{self._count}", _BROKER | ({} if external else AUTHORIZER)
         async with AsyncExitStack() as stack:
             kafka = await asyncio.to_thread(start_cluster, folder, config=config, tls=not external, jvm=self.jvm)
             stack.enter_context(kafka)
