@@ -187,7 +187,9 @@ def test_an_object_that_waits_for_the_promotion_is_no_problem(regions):
 def test_a_switchover_prints_each_step_once(regions):
     regions.later = [report("closing"), report("closing"), report("copying"), report_promotion()]
     result = run("standby switchover west")
-    assert result.stderr.splitlines() == ["requested a switchover to west", "closing", "copying"]
+    *steps, advice = result.stderr.splitlines()
+    assert steps == ["requested a switchover to west", "closing", "copying"]
+    assert advice.startswith("Start each client when its User is Ready")
     assert result.stdout.startswith("west: it is the primary\n")
     assert regions.promote == SWITCHOVER
 

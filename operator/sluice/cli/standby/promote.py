@@ -197,6 +197,7 @@ def _report_outcome(cluster: Cluster, flags: PromotionFlags) -> int:
 def _report_promotion(cluster: Cluster, restore: RestoreStatus, standby: StandbyStatus, wanted: PromotionMode) -> int:
     name, previous = cluster.name, standby.previous_primary
     print_lines(f"{name}: {restore.message}", *([previous.message] if previous else []))
+    print_note("Start each client when its User is Ready, because the Users get their ACLs just after the promotion.")
     for warning in restore.warnings:
         print_note(f"warning: {warning}")
     if standby.incomplete:
