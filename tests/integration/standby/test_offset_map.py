@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from sluice.api.archive import VERIFY_ANNOTATION
+from sluice.api.base import API_VERSION
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support.regions import open_regions
@@ -35,6 +37,8 @@ async def test_a_small_compacted_topic_does_not_keep_the_whole_map(
         assert not await is_trimmed()
         standby.operator_flags.append("--small-map")
         standby.start_operator()
+        request = {"metadata": {"annotations": {VERIFY_ANNOTATION: "now"}}}
+        await primary.world.as_user.patch(API_VERSION, *primary.archive, request)
         await regions.wait(is_trimmed, "the offset map is trimmed")
         await primary.commit("late", "prices", 1)
         await regions.wait_for_group("late", "prices", b"1")

@@ -21,6 +21,7 @@ from sluice.plan.handover.closing import DENY_WRITE
 from sluice.plan.hold.deny_acls import has_acls_on_resources
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.standby.handover import Handover, PrimaryReport
+from sluice.plan.standby.map_size import is_recently_verified
 from sluice.plan.text import name_items
 from sluice.plan.user.acl_lockout import SETTING
 
@@ -48,6 +49,7 @@ async def build_primary_report(scan: ArchiveScan, handover: Handover, topics: To
         approvals=approvals_for(scan.context, scan.cluster, topics.keys()),
         defaults=before.defaults if is_closing else {**before.defaults, **await _read_defaults(scan)},
         warnings=before.warnings if is_closing else await _warn_of_share_groups(scan),
+        is_recently_verified=is_recently_verified(scan.archive, scan.context.clock()),
     )
 
 

@@ -13,7 +13,7 @@ from sluice.kafka.partition_sizes import read_partition_sizes
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.archive.commits import TopicAtPoint
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.standby.map_size import is_worth_refilling, list_large_map_partitions
+from sluice.plan.standby.map_size import is_worth_refilling, list_large_map_partitions, warn_of_waiting_refills
 from sluice.plan.standby.progress import assess_progress
 from sluice.plan.standby.promotion import find_wanted_promotion
 
@@ -23,9 +23,16 @@ _RECENT_MS: Final = 120_000
 
 async def find_topics_enlarging_map(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> set[str]:
     """The topics to fill again now, so that the next trimming frees at least half of a large partition of the map."""
-    if not step.is_due("map size", _EVERY) or not await _can_afford_refill(step, wanted):
+    is_verified = step.handover.primary is not None and step.handover.primary.is_recently_verified
+    if not step.is_due("map size", _EVERY, is_verified) or not await _can_afford_refill(step, wanted):
         return set()
-    step.note_done("map size")  # first, so that an error here doesn't keep the standby from following
+    step.note_done("map size", is_verified)  # first, so that an error here doesn't keep the standby from following
+    names = await _find_worth_refilling(step, wanted)
+    step.known.warnings["map size"] = [] if is_verified else warn_of_waiting_refills(names)
+    return names if is_verified else set()
+
+
+async def _find_worth_refilling(step: StandbyPass, wanted: Mapping[str, TopicAtPoint]) -> set[str]:
     admin, record, names = step.current.admin, step.record, set[str]()
     copied = {topic.target_id: topic for topic in record.topics.values() if not topic.is_journal}
     for shard, size in list_large_map_partitions(await _read_sizes(admin, [OFFSET_MAP_TOPIC])).items():

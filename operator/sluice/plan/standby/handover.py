@@ -46,6 +46,7 @@ class PrimaryReport:
         defaults: its brokers' defaults for the topic settings that decide which records Kafka keeps.
         waits_for: during a switchover, what it is waiting for.
         warnings: things that a promotion doesn't carry over.
+        is_recently_verified: a verification of the archive has succeeded within the last day.
     """
 
     blockers: tuple[str, ...] = ()
@@ -55,6 +56,7 @@ class PrimaryReport:
     defaults: Mapping[str, str] = field(default_factory=dict)
     waits_for: str = ""
     warnings: tuple[str, ...] = ()
+    is_recently_verified: bool = False
 
 
 @dataclass(frozen=True)

@@ -194,7 +194,8 @@ class Sites(Subject):
         self.after_change, self.after_status, self.after_creation = [], [], []
         simulation.keep(decode_once())
         simulation.keep(patch.object(cloud_store, "open_cloud_store", self._open_store))
-        if simulation.seed % 4 == 0:  # the offset map then becomes too large within a history, and not after months
+        self._has_small_map = simulation.seed % 4 == 0
+        if self._has_small_map:  # the offset map then becomes too large within a history, and not after months
             simulation.keep(patch.object(map_size, "_LARGE_BYTES", 1000))
             simulation.keep(patch.object(offset_map, "_PAGE_RECORDS", 2))
         simulation.label = next(self._labels)
@@ -204,6 +205,8 @@ class Sites(Subject):
 
     def begin(self):
         self.primary.apply_manifests()
+        if self._has_small_map:
+            self.primary.region.edit(ARCHIVE, {"verify": {"schedule": "0 */3 * * *"}})
         self.await_ready(self.primary, CLUSTER, APP, LEDGER_TOPIC)
 
     def add_standby(self, **fields):

@@ -1,15 +1,18 @@
 """A topic that keeps its first record is filled again when the offset map has outgrown it, but only if that is safe."""
 
 import random
+from datetime import timedelta
 
 import pytest
 
 from sluice.manifests.names import OFFSET_MAP_TOPIC
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.standby import map_size
+from sluice.plan.standby.handover import PrimaryReport
 from sluice.plan.standby.record import PartitionFill, StandbyTopic
+from sluice.plan.times import format_time
 from tests.unit.engine.restore.restores import advance, pass_time, restart_operator, story
-from tests.unit.engine.standby.standbys import FOLLOW, check_copy, follow, promote, start_standby
+from tests.unit.engine.standby.standbys import FOLLOW, change_handover, check_copy, follow, promote, start_standby
 
 COMPACTED = {"cleanup.policy": "compact"}
 
@@ -24,6 +27,7 @@ async def grow_map(world, config=COMPACTED, price=b"1"):
     world.kafka.create_topic("prices", 1, config)
     world.kafka.produce("prices", 0, (b"tea", price), (b"rice", price))
     primary = await start_standby(world, FOLLOW | {"parallelism": 1})
+    await change_handover(world, primary=PrimaryReport(is_recently_verified=True))
     for _ in range(4):  # each run of the workers starts a page of the map
         primary.produce("orders", 0, b"a", b"b")
         for number, log in enumerate(primary.topics["orders"].partitions):
@@ -77,6 +81,33 @@ async def test_the_refill_waits_while_the_primary_is_silent(world):
     assert not world.deleted_topics
     await follow(world)
     assert world.deleted_topics == ["prices"]
+
+
+@pytest.mark.usefixtures("any_map_is_large")
+@story
+async def test_a_true_copy_is_kept_with_a_warning_until_the_archive_has_been_verified(world):
+    await grow_map(world)
+    await change_handover(world, primary=PrimaryReport())
+    assert "until Sluice fills topic prices again" in str((await follow(world))["warnings"])
+    assert not world.deleted_topics
+    await change_handover(world, primary=PrimaryReport(is_recently_verified=True))
+    assert "offset map" not in str((await follow(world)).get("warnings"))
+    assert world.deleted_topics == ["prices"]
+
+
+@pytest.mark.parametrize(
+    ("status", "hours", "expected"), [("True", 23, True), ("True", 25, False), ("False", 1, False)]
+)
+@story
+async def test_only_a_successful_verification_of_the_last_day_counts(world, status, hours, expected):
+    await start_standby(world)
+    (key,), time = world.find_keys("Archive"), format_time(world.now)
+    assert not map_size.is_recently_verified(world.resource(key), world.now)
+    verified = {"type": "Verified", "status": status, "reason": "Verified", "lastTransitionTime": time}
+    world.merge(
+        key, {"status": {"verification": {"startTime": time, "completionTime": time}, "conditions": [verified]}}
+    )
+    assert map_size.is_recently_verified(world.resource(key), world.now + timedelta(hours=hours)) is expected
 
 
 @pytest.mark.usefixtures("any_map_is_large")
