@@ -45,6 +45,7 @@ class Simulation(Region):
     Attributes:
         network, kafkas: the doubles; `add_kafka` makes another Kafka.
         regions: itself, and those of `add_region`.
+        after_new_region: functions that get each region that is added.
         notices: all that users could read, in order.
     """
 
@@ -57,6 +58,7 @@ class Simulation(Region):
         self.notices = []
         super().__init__(self, "kafka.example:9092")
         self.regions = [self]
+        self.after_new_region = []
         self.subjects = []
         for subject in subjects:
             self.subjects.append(subject(self))
@@ -99,6 +101,8 @@ class Simulation(Region):
         region = Region(self, kafka_address, label)
         region.install_hooks()
         self.regions.append(region)
+        for hook in self.after_new_region:
+            hook(region)
         return region
 
     # Time

@@ -75,10 +75,14 @@ class FieldRecorder(Subject):
         self._seen = set()
 
     def prepare(self):
-        self.simulation.kubernetes.watch(self._record, set(KINDS))
+        self._watch(self.simulation)
+        self.simulation.after_new_region.append(self._watch)
 
-    def _record(self, _, body):
-        kind, version = body["kind"], (body["metadata"]["uid"], body["metadata"]["generation"])
+    def _watch(self, region):
+        region.kubernetes.watch(lambda _, body: self._record(region, body), set(KINDS))
+
+    def _record(self, region, body):
+        kind, version = body["kind"], (region.label, body["metadata"]["uid"], body["metadata"]["generation"])
         if version in self._seen:
             return
         self._seen.add(version)

@@ -5,6 +5,7 @@ from tests.simulation.coverage.misreading import find_dependent_check
 from tests.simulation.coverage.undrawn import UNDRAWN
 from tests.simulation.coverage.witnesses import read_witnesses
 from tests.simulation.history import story
+from tests.simulation.simulation import Simulation
 from tests.simulation.subjects.topics import ORDERS, to_topic_key
 from tests.simulation.themes import LENGTHS, THEMES, TURNS
 
@@ -29,6 +30,11 @@ def test_a_field_is_recorded_only_with_a_value_other_than_its_default():
         simulation.edit(to_topic_key(ORDERS), {"deletionPolicy": "Delete"})
         assert "Topic.deletionPolicy" in recorder.fields
         assert {"Topic.deletionPolicy=Retain", "Topic.deletionPolicy=Delete"} <= recorder.enum_values
+
+
+def test_fields_in_a_second_region_are_recorded():
+    with Simulation([*THEMES["standby"], FieldRecorder], 1) as simulation:
+        assert "MessagingCluster.restoreFrom.follow" in simulation.field_recorder.fields
 
 
 def test_a_field_that_is_set_counts_only_if_a_check_notices_that_it_is_misread(monkeypatch):
