@@ -10,7 +10,6 @@ from unittest.mock import patch
 
 from sluice.api.objects import Key
 from sluice.archive import cloud_store
-from sluice.plan.standby import map_size, offset_map
 from tests.simulation import processes
 from tests.simulation.bucket import MemoryBucket
 from tests.simulation.obstacles import NO_MACHINE
@@ -196,8 +195,8 @@ class Sites(Subject):
         simulation.keep(patch.object(cloud_store, "open_cloud_store", self._open_store))
         self._has_small_map = simulation.seed % 4 == 0
         if self._has_small_map:  # the offset map then becomes too large within a history, and not after months
-            simulation.keep(patch.object(map_size, "_LARGE_BYTES", 1000))
-            simulation.keep(patch.object(offset_map, "_PAGE_RECORDS", 2))
+            simulation.keep(patch("sluice.plan.standby.map_size._LARGE_BYTES", 1000))
+            simulation.keep(patch("sluice.plan.standby.offset_map._PAGE_RECORDS", 2))
         simulation.label = next(self._labels)
         self.primary = self._add_site(simulation)
         if self.primary.kind != "managed" and simulation.seed % 3 == 0:
