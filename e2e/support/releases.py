@@ -21,14 +21,17 @@ SECOND: Final = "68f1530"
 """Commit of release 0.2.0, which added snapshots, logins, holds, deletion windows and erasures."""
 THIRD: Final = "a59a791f"
 """Commit of release 0.3.0, which added Archives and restores, with format 1 of an archive and of a restore's record."""
-RELEASES: Final = (FIRST, SECOND, THIRD)
+FOURTH: Final = "6dc17d0b"
+"""Commit of release 0.4.0, which added standbys, with format 1 of handovers, a standby's record and its offset map."""
+RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH)
 _REPORTED: Final = "0.1.0"
-"""The version that all three report."""
+"""The version that the first three releases report."""
 _VERSION: Final = "operator/sluice/__init__.py"
 _CODECS: Final = {
     FIRST: ("replay/record_codec.c",),
     SECOND: ("worker/records/codec.c",),
     THIRD: ("kafka/records/codec.c", "kafka/records/avro.c"),
+    FOURTH: ("kafka/records/codec.c", "kafka/records/avro.c"),
 }
 
 

@@ -13,7 +13,7 @@ broker:
   # Has to contain `{version}`, which is replaced by Kafka's version. Default: `<appVersion>-kafka-{version}`.
   tag: ""
   # Digest of the image by Kafka's version, as in "4.4.0": "sha256:…". Images of other versions are pulled by their tag. (For
-  # the operator's digest, set image.tag: "0.4.0@sha256:…".)
+  # the operator's digest, set image.tag: "0.5.0@sha256:…".)
   digests: {}
 
 # Names of Secrets for pulling the operator's image. Replay workers run the same image, and need Secrets with these names in

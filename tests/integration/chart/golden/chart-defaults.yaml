@@ -7,9 +7,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -19,9 +19,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - admissionregistration.k8s.io
@@ -287,9 +287,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
 rules:
 - apiGroups:
@@ -324,9 +324,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -366,9 +366,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -396,9 +396,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -426,9 +426,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -449,9 +449,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -473,9 +473,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -494,9 +494,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -538,9 +538,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -559,9 +559,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   selector:
     app.kubernetes.io/name: sluice
@@ -581,9 +581,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     sluice.dev/metrics: 'true'
 spec:
   clusterIP: None
@@ -605,9 +605,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   replicas: 1
   selector:
@@ -637,7 +637,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
       - name: operator
-        image: localhost/sluice/operator:0.4.0
+        image: localhost/sluice/operator:0.5.0
         imagePullPolicy: IfNotPresent
         command:
         - sluice
@@ -662,9 +662,9 @@ spec:
         - name: SLUICE_WEBHOOK_CONFIGURATION
           value: chart-sluice
         - name: SLUICE_OPERATOR_IMAGE
-          value: localhost/sluice/operator:0.4.0
+          value: localhost/sluice/operator:0.5.0
         - name: SLUICE_BROKER_IMAGE
-          value: localhost/sluice/broker:0.4.0-kafka-{version}
+          value: localhost/sluice/broker:0.5.0-kafka-{version}
         - name: SLUICE_IMAGE_PULL_SECRETS
           value: ''
         - name: SLUICE_CLUSTER_DOMAIN
@@ -750,9 +750,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 webhooks:
 - name: guard-replayjobs.sluice.dev
   admissionReviewVersions:
@@ -1105,9 +1105,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1137,9 +1137,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   policyName: chart-sluice-held
   validationActions:
@@ -1153,9 +1153,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   policyName: chart-sluice-holds
   validationActions:
@@ -1169,9 +1169,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 webhooks:
 - name: validate-messagingclusters.sluice.dev
   admissionReviewVersions:
@@ -1603,7 +1603,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: let-go
-        image: localhost/sluice/operator:0.4.0
+        image: localhost/sluice/operator:0.5.0
         imagePullPolicy: IfNotPresent
         command:
         - python3

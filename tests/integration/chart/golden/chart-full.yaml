@@ -7,9 +7,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   podSelector:
     matchLabels:
@@ -35,9 +35,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -56,9 +56,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
   annotations:
     a: b
 ---
@@ -70,9 +70,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - admissionregistration.k8s.io
@@ -125,9 +125,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
 rules:
 - apiGroups:
@@ -162,9 +162,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -204,9 +204,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -234,9 +234,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -264,9 +264,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -287,9 +287,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -311,9 +311,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -332,9 +332,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -376,9 +376,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -599,9 +599,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 rules:
 - apiGroups:
   - sluice.dev
@@ -822,9 +822,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -843,9 +843,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -864,9 +864,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -885,9 +885,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   selector:
     app.kubernetes.io/name: sluice
@@ -907,9 +907,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     sluice.dev/metrics: 'true'
   annotations:
     scrape: 'yes'
@@ -933,9 +933,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   replicas: 2
   selector:
@@ -1090,9 +1090,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 webhooks:
 - name: guard-replayjobs.sluice.dev
   admissionReviewVersions:
@@ -1523,9 +1523,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     team: kafka
 spec:
   namespaceSelector:
@@ -1559,9 +1559,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     team: kafka
 spec:
   groups:
@@ -2213,9 +2213,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
     team: kafka
 spec:
   selector:
@@ -2237,9 +2237,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -2276,9 +2276,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   policyName: chart-sluice-held
   validationActions:
@@ -2292,9 +2292,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 spec:
   policyName: chart-sluice-holds
   validationActions:
@@ -2308,9 +2308,9 @@ metadata:
     app.kubernetes.io/name: sluice
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.4.0
+    helm.sh/chart: sluice-0.5.0
 webhooks:
 - name: validate-messagingclusters.sluice.dev
   admissionReviewVersions:
