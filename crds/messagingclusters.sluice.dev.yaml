@@ -4508,6 +4508,9 @@ spec:
                 required:
                 - phase
                 type: object
+              demoted:
+                type: boolean
+                description: True if a standby has replaced this cluster, for as long as the cluster remains closed.
               upgrade:
                 description: Status of the latest upgrade.
                 properties:

@@ -399,6 +399,10 @@ class MessagingClusterStatus(Status):
     restore: RestoreStatus | None = Field(
         default=None, description="Status of the restore from an archive (`spec.restoreFrom`)."
     )
+    demoted: bool | None = Field(
+        default=None,
+        description="True if a standby has replaced this cluster, for as long as the cluster remains closed.",
+    )
     upgrade: UpgradeStatus | None = Field(default=None, description="Status of the latest upgrade.")
     features: list[FeatureChange] = Field(
         default_factory=list,

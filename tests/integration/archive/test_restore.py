@@ -14,12 +14,15 @@ from confluent_kafka import TopicPartition as ClientPlace
 
 from e2e.support.checker import check
 from sluice.api.base import API_VERSION, ClusterReference
+from sluice.api.reasons import Reason
 from sluice.archive.store import BucketAddress, open_store
+from sluice.engine.cluster.status import complete_status
 from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.plan.hold.deny_acls import topic_deny_acls
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support.clusters import apply_cluster, ready_condition, reconcile_cluster
@@ -80,8 +83,10 @@ async def reconcile_own_cluster(world: World, kafka_id: str) -> None:
     await world.watch()
     cluster = world.index.resource(world.cluster)
     assert cluster is not None
-    ready = {"cluster_id": kafka_id, "conditions": conditions.ready_conditions(cluster, world.now)}
-    status = await ClusterRestores(world.context).add_restore(cluster, cluster.status.model_copy(update=ready))
+    observed = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": []})
+    restore = await ClusterRestores(world.context).advance(cluster, observed, has_kafka=True, is_ready=True)
+    own = ClusterReadiness(True, Reason.READY, "Kafka is running")
+    status = complete_status(cluster, observed, own, restore, None, world.now)
     await conditions.write_status(world.context, cluster, status)
 
 

@@ -14,14 +14,16 @@ from typing import Final
 from unittest.mock import patch
 
 from sluice.api.objects import Cluster
+from sluice.api.reasons import Reason
 from sluice.engine.cluster.reconciler import ClusterReconciler
-from sluice.engine.cluster.status import READY_AGAIN
-from sluice.engine.handover.closed_cluster import show_closure
+from sluice.engine.cluster.status import READY_AGAIN, complete_status
+from sluice.engine.handover.closed_cluster import check_closure
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.handlers.process import run_until_signal
 from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.worker.archiver.assignment import WriterAssignment
 
 _QUICK: Final = {
@@ -37,9 +39,11 @@ _SMALL_MAP: Final = {
 async def _reconcile_without_nodes(self: ClusterReconciler, cluster: Cluster) -> Outcome:
     admin = await self._context.clusters.admin_of(cluster.key)
     kafka_id = (await admin.describe_cluster()).cluster_id
-    ready = conditions.ready_conditions(cluster, self._context.clock())
-    status = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": ready})
-    status = await show_closure(self._context, cluster, await self._restores.add_restore(cluster, status))
+    observed = cluster.status.model_copy(update={"cluster_id": kafka_id, "conditions": []})
+    restore = await self._restores.advance(cluster, observed, has_kafka=True, is_ready=True)
+    closure = await check_closure(self._context, cluster, has_kafka=True)
+    own = ClusterReadiness(True, Reason.READY, "Kafka is running")
+    status = complete_status(cluster, observed, own, restore, closure, self._context.clock())
     await conditions.write_status(self._context, cluster, status)
     return Outcome(READY_AGAIN)
 

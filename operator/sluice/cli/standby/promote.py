@@ -10,7 +10,6 @@ from pydantic import ValidationError
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import Cluster, find_condition
-from sluice.api.reasons import Reason
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.api.standby import Promotion, PromotionMode, StandbyState, StandbyStatus
 from sluice.cli.kubernetes import get_resource, wait_for_resource, with_kubernetes
@@ -20,6 +19,7 @@ from sluice.cli.progress import ProgressBar
 from sluice.cli.standby import objects
 from sluice.cli.usage_errors_and_suggestions import fail, list_place_flags
 from sluice.kube.client import Kube
+from sluice.plan.handover.closure import was_demoted
 from sluice.plan.text import name_items
 from sluice.plan.times import format_duration
 
@@ -68,7 +68,7 @@ async def run_promotion(kube: Kube, name: str, flags: PromotionFlags, namespace:
             fail(f"{name} isn't a standby. Run this command for the standby that should become the primary")
         fail(objects.explain_missing_standby(cluster))
     if standby.state is StandbyState.PROMOTED:
-        if (ready := find_condition(cluster, ConditionType.READY)) and ready.reason == Reason.DEMOTED:
+        if was_demoted(cluster):
             fail(f"another cluster has replaced {name} as the primary. To switch back, create a new standby")
         print_note(f"{name} has already been promoted, so nothing was changed")
         return 1 if flags.dry_run else _report_outcome(cluster, flags)

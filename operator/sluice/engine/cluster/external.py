@@ -15,7 +15,8 @@ from sluice.api.external import ExternalAuthenticationType
 from sluice.api.objects import Cluster, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
-from sluice.engine.handover.closed_cluster import show_closure
+from sluice.engine.cluster.status import complete_status
+from sluice.engine.handover.closed_cluster import check_closure
 from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -39,6 +40,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
 from sluice.plan.cluster.node_requests.restart import warn_of_external_restart
+from sluice.plan.cluster.readiness import ClusterReadiness
 from sluice.plan.erasure.compaction_settings import LOWERED
 from sluice.plan.external_kafka_capabilities import (
     CapabilityTrial,
@@ -107,18 +109,17 @@ async def report_external(
     notes += _warn_of_unknown_name(cluster, admin.settings)
     notes += describe_ignored_requests(cluster.annotations, None, external=True)
     notes += warn_of_external_drain(cluster.annotations)
-    new = MessagingClusterStatus(
+    observed = MessagingClusterStatus(
         cluster_id=description.cluster_id,
         brokers=len(description.brokers),
         capabilities=await surveys.list_capabilities(cluster, admin),
-        conditions=conditions.ready_conditions(
-            cluster,
-            context.clock(),
-            join_sentences([describe_external_cluster(cluster, len(description.brokers)), *notes]),
-        ),
     )
-    new = await show_closure(context, cluster, await restores.add_restore(cluster, new))
-    await conditions.write_status(context, cluster, new)
+    message = join_sentences([describe_external_cluster(cluster, len(description.brokers)), *notes])
+    own = ClusterReadiness(True, Reason.READY, message)
+    restore = await restores.advance(cluster, observed, has_kafka=True, is_ready=True)
+    closure = await check_closure(context, cluster, has_kafka=True)
+    status = complete_status(cluster, observed, own, restore, closure, context.clock())
+    await conditions.write_status(context, cluster, status)
     await context.audit.check(cluster, admin)
 
 

@@ -43,7 +43,15 @@ from sluice.engine.cluster.replicas.rebalance_runs import warn_of_malformed_requ
 from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
 from sluice.engine.cluster.stale_request_annotations import record_past_requests
-from sluice.engine.cluster.status import MOVES_AGAIN, PHASES, READY_AGAIN, ClusterReport, build_cluster_status
+from sluice.engine.cluster.status import (
+    MOVES_AGAIN,
+    PHASES,
+    READY_AGAIN,
+    ClusterReport,
+    assess_own_readiness,
+    build_cluster_status,
+    build_observed_status,
+)
 from sluice.engine.cluster.step_values import NodeDecision, ObservedCluster
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
@@ -52,7 +60,7 @@ from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import delete_former_pod, readiness_times, write_template
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
-from sluice.engine.handover.closed_cluster import find_closing_archive, show_closure
+from sluice.engine.handover.closed_cluster import check_closure, find_closing_archive
 from sluice.engine.probe.prober import ProbeTargets
 from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
@@ -280,6 +288,14 @@ class ClusterReconciler:
             spread=await self._spread.check(objects, observed.desired, kafka, replicas),
             advice=await self._advisor.advise(cluster, kafka, decided, transfers, observe_replicas),
         )
+        restore = await self._restores.advance(
+            cluster,
+            build_observed_status(cluster, report),
+            has_kafka=report.has_kafka,
+            is_ready=assess_own_readiness(cluster, report).is_ready,
+        )
+        closure = await check_closure(self._context, cluster, has_kafka=report.has_kafka)
+        report = replace(report, restore=restore, closure=closure)
         await self._write(cluster, report)
         again = min(report.requeue_after(), observed.keys.again, requests.again)
         is_measuring = await self._previews.answer(cluster, kafka, transfers, observe_replicas)
@@ -341,5 +357,4 @@ class ClusterReconciler:
     async def _write(self, cluster: Cluster, report: ClusterReport) -> None:
         self._reassignments.publish_events(cluster, report.nodes, report.observed.desired.leaving)
         status = build_cluster_status(cluster, report, self._context.clock())
-        status = await show_closure(self._context, cluster, await self._restores.add_restore(cluster, status))
         await conditions.write_status(self._context, cluster, status)

@@ -28,12 +28,15 @@ from sluice.engine.runtime import conditions
 from sluice.manifests import names
 from sluice.plan.cluster.disk_forecast import assess_full_disk
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
+from sluice.plan.cluster.readiness import ClusterReadiness, decide_readiness
 from sluice.plan.cluster.restart_gate import NodeHealth, NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.spec_conflicts import list_spec_conflicts
 from sluice.plan.cluster.upgrade import node_revisions
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade, SoakNodes
+from sluice.plan.handover.closure import ClusterClosure, was_demoted
 from sluice.plan.problem import Problem
 from sluice.plan.replicas.rebalance_admission import read_rebalance_token
+from sluice.plan.restore.result import RestoreResult
 from sluice.plan.text import format_count, is_or_are, join_sentences
 
 READY_AGAIN: Final = 60.0
@@ -87,6 +90,8 @@ class ClusterReport:
         spread: conditions on zones and machines whose loss would stop the cluster.
         growth: the condition on volumes that grow automatically, if there are any.
         log_levels: the condition on ``spec.logging``, if the cluster sets that.
+        restore: the result of the restore or the standby. None: that step hasn't run yet.
+        closure: whether the cluster is closed for a standby. None: that step hasn't run yet.
     """
 
     observed: ObservedCluster
@@ -102,6 +107,8 @@ class ClusterReport:
     log_levels: Sequence[Condition] = ()
     strays: StrayFoldersView = field(default_factory=StrayFoldersView)
     advice: RebalanceAdviceStatus | None = None
+    restore: RestoreResult | None = None
+    closure: ClusterClosure | None = None
 
     @classmethod
     def before_kafka(cls, observed: ObservedCluster) -> ClusterReport:
@@ -140,6 +147,11 @@ class ClusterReport:
             for node in (*members, *self.observed.leftover)
         ]
         return sorted(nodes, key=lambda node: node.id)
+
+    @property
+    def has_kafka(self) -> bool:
+        """Whether it is worth sending requests to Kafka, which may answer them although the cluster isn't ready."""
+        return self.kafka.identity.bootstrapped and (self.kafka.description is not None or self.kafka.brief_outage)
 
     def problems(self) -> list[Problem]:
         """The problems of all steps that keep parts of the spec from being applied, and a rolled-back upgrade."""
@@ -267,7 +279,54 @@ class ClusterReport:
 
 
 def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime) -> MessagingClusterStatus:
-    """Build a cluster's status after a reconciliation; fields that weren't observed keep their recorded values."""
+    """Build a cluster's status from the results of all steps."""
+    own = [
+        *_principal_conditions(cluster, report.kafka.notes, now),
+        *conditions.stamp_conditions(cluster, now, [*report.spread, *report.growth, *report.log_levels]),
+    ]
+    observed = build_observed_status(cluster, report).model_copy(update={"conditions": own})
+    return complete_status(
+        cluster, observed, assess_own_readiness(cluster, report), report.restore, report.closure, now
+    )
+
+
+def complete_status(
+    cluster: Cluster,
+    observed: MessagingClusterStatus,
+    own: ClusterReadiness,
+    restore: RestoreResult | None,
+    closure: ClusterClosure | None,
+    now: datetime,
+) -> MessagingClusterStatus:
+    """Add the restore, the closure and the ``Ready`` condition to the status of a managed or an external cluster.
+
+    If the restore or the closure is None, the status keeps what it has recorded of that step.
+    """
+    restore = restore or RestoreResult(cluster.status.restore)
+    closure = closure or ClusterClosure(is_demoted=was_demoted(cluster))
+    ready = _build_ready_conditions(cluster, decide_readiness(own, restore, closure), now)
+    return observed.model_copy(
+        update={
+            "restore": restore.status,
+            "demoted": closure.is_demoted or None,
+            "conditions": [*ready, *observed.conditions],
+        }
+    )
+
+
+def _build_ready_conditions(cluster: Cluster, readiness: ClusterReadiness, now: datetime) -> list[Condition]:
+    if readiness.is_stalled:
+        return conditions.stalled_conditions(cluster, now, readiness.reason, readiness.message)
+    if not readiness.is_ready:
+        return conditions.reconciling_conditions(cluster, now, readiness.reason, readiness.message)
+    own = []
+    if (ongoing := readiness.ongoing) is not None:
+        own.append(conditions.make_condition(ConditionType.RECONCILING, True, ongoing.reason, ongoing.message))
+    return conditions.ready_conditions(cluster, now, readiness.message, reason=readiness.reason, own=own)
+
+
+def build_observed_status(cluster: Cluster, report: ClusterReport) -> MessagingClusterStatus:
+    """The status of the nodes and of Kafka, without conditions. Fields that weren't observed keep their values."""
     nodes, kafka, view, before = report.nodes, report.kafka, report.decided.view, cluster.status
     # While a listener waits for an address, brokers keep the former one. Without its entry it would count as new.
     bootstrap = {listener.name: listener.bootstrap_servers for listener in before.listeners}
@@ -304,15 +363,11 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
         rebalance_advice=report.advice,
         restart=before.restart,
         node_audit=before.node_audit,
-        conditions=[
-            *_conditions(cluster, report, now),
-            *_principal_conditions(cluster, kafka.notes, now),
-            *conditions.stamp_conditions(cluster, now, [*report.spread, *report.growth, *report.log_levels]),
-        ],
     )
 
 
-def _conditions(cluster: Cluster, report: ClusterReport, now: datetime) -> list[Condition]:
+def assess_own_readiness(cluster: Cluster, report: ClusterReport) -> ClusterReadiness:
+    """The readiness of the nodes and of Kafka, apart from a restore and a closure."""
     reason, message = report.progress()
     problems = report.problems()
     minor: list[str] = []
@@ -325,19 +380,18 @@ def _conditions(cluster: Cluster, report: ClusterReport, now: datetime) -> list[
         words = join_sentences([*(problem.message for problem in problems), *progress, *minor])
         final = [problem for problem in problems if not problem.waiting]
         if not final:
-            return conditions.reconciling_conditions(cluster, now, problems[0].reason, words)
-        return conditions.stalled_conditions(cluster, now, final[0].reason, words)
+            return ClusterReadiness(False, problems[0].reason, words)
+        return ClusterReadiness(False, final[0].reason, words, is_stalled=True)
     if reason is not None:
         words = join_sentences(["; ".join([message, *report.describe_transfers()]), *minor])
-        return conditions.reconciling_conditions(cluster, now, reason, words)
+        return ClusterReadiness(False, reason, words)
+    ongoing = None
     draining = {id_ for id_, transfer in report.replicas.transfers.items() if transfer is Transfer.DRAINING}
     if draining - report.drained or report.refused_drains:
         # The cluster is ready, and still reconciling while brokers are drained.
         why = Reason.REASSIGNMENT_BLOCKED if report.replicas.waits or report.refused_drains else Reason.REASSIGNING
-        message = _with_notes(cluster, report, message)
-        going = conditions.make_condition(ConditionType.RECONCILING, True, why, "; ".join(report.describe_transfers()))
-        return conditions.ready_conditions(cluster, now, message, own=[going])
-    return conditions.ready_conditions(cluster, now, _with_notes(cluster, report, message))
+        ongoing = Problem(why, "; ".join(report.describe_transfers()), waiting=True)
+    return ClusterReadiness(True, Reason.READY, _with_notes(cluster, report, message), ongoing=ongoing)
 
 
 def _principal_conditions(cluster: Cluster, notes: Sequence[str], now: datetime) -> list[Condition]:

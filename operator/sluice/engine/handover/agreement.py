@@ -9,12 +9,13 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
+from sluice.api.base import ConditionType
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.archive.step_values import ArchiveScan
-from sluice.engine.handover.closed_cluster import list_closed_conditions
-from sluice.engine.runtime.conditions import merge_patch
+from sluice.engine.runtime.conditions import merge_patch, problem_conditions
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.handover.closure import describe_closure
 from sluice.plan.handover.status_messages import build_handover_status
 from sluice.plan.hold.deny_acls import EVERYBODY
 from sluice.plan.kafka_types import AclBinding
@@ -24,6 +25,7 @@ logger = logging.getLogger(__name__)
 
 _BROKER_SECONDS: Final = 5.0
 _POLL_SECONDS: Final = 0.1
+_OF_READY: Final = (ConditionType.READY, ConditionType.RECONCILING, ConditionType.STALLED)
 
 
 @dataclass
@@ -76,7 +78,10 @@ class PrimaryAgreement:
         if status != before:
             fields["handover"] = merge_patch(before.manifest() if before else {}, status.manifest())
         archive, now = scan.archive, scan.context.clock()
-        if closed := list_closed_conditions(archive, archive.status.conditions, status.stage, status.message, now):
+        problem = describe_closure(status.stage, status.message).problem
+        if problem is not None:
+            own = [condition for condition in archive.status.conditions if condition.type not in _OF_READY]
+            closed = problem_conditions(archive, now, problem, own=own)
             fields |= {"conditions": [each.manifest() for each in closed], "observedGeneration": archive.generation}
         await scan.store(fields)
         if before is None or (before.stage, before.stranded_partitions) != (status.stage, status.stranded_partitions):

@@ -1,37 +1,26 @@
-"""The conditions of a MessagingCluster, and of its Archive, while the cluster is closed for a standby."""
+"""The step of a cluster's reconciliation that checks whether the cluster is closed for a standby."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from datetime import datetime
+import logging
 from typing import Final
 
-from sluice.api.base import Condition, ConditionType
-from sluice.api.cluster import MessagingClusterStatus
-from sluice.api.objects import AnyResource, Body, Cluster, find_condition, key_of
-from sluice.api.reasons import Reason
-from sluice.engine.runtime.conditions import reconciling_conditions, stalled_conditions
+from sluice.api.objects import Body, Cluster, key_of
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
-from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kube.errors import KubeError
 from sluice.plan.handover.acceptance import SWITCHING, read_stage
 from sluice.plan.handover.closing import DENY_WRITE
+from sluice.plan.handover.closure import ClusterClosure, describe_closure, was_demoted
 from sluice.plan.standby.handover import HandoverStage
 
-_OF_READY: Final = (ConditionType.READY, ConditionType.RECONCILING, ConditionType.STALLED)
+logger = logging.getLogger(__name__)
+
 _WITHOUT_ARCHIVE: Final = (
     "a standby has replaced this cluster, and ACLs for User:* still deny Write and Read on its topics. Delete the"
     " cluster, or delete these ACLs to use it for something else"
 )
-
-
-def list_closed_conditions(
-    resource: AnyResource, present: Sequence[Condition], stage: str | None, message: str, now: datetime
-) -> list[Condition]:
-    """The ``present`` conditions with the `Ready` condition of this stage. Empty if the cluster is open."""
-    own = [condition for condition in present if condition.type not in _OF_READY]
-    if stage == HandoverStage.PROMOTED:
-        return stalled_conditions(resource, now, Reason.DEMOTED, message, own=own)
-    return reconciling_conditions(resource, now, Reason.SWITCHING_OVER, message, own=own) if stage in SWITCHING else []
 
 
 def find_closing_archive(context: Context, cluster: Cluster) -> Body | None:
@@ -40,26 +29,25 @@ def find_closing_archive(context: Context, cluster: Cluster) -> Body | None:
     return next((body for body in archives if read_stage(body) in (*SWITCHING, HandoverStage.PROMOTED)), None)
 
 
-async def show_closure(context: Context, cluster: Cluster, status: MessagingClusterStatus) -> MessagingClusterStatus:
-    """Make the status of a closed cluster not ready. A cluster that has another problem continues to report that."""
-    if not any((each.type, each.status) == (ConditionType.READY, "True") for each in status.conditions):
-        return status
-    if (archive := find_closing_archive(context, cluster)) is not None:
-        stage, message = read_stage(archive), f"{key_of(archive)}: {archive['status']['handover']['message']}"
-    elif await _remains_closed(context, cluster):
-        stage, message = HandoverStage.PROMOTED, _WITHOUT_ARCHIVE
-    else:
-        return status
-    closed = list_closed_conditions(cluster, status.conditions, stage, message, context.clock())
-    return status.model_copy(update={"conditions": closed})
+async def check_closure(context: Context, cluster: Cluster, *, has_kafka: bool) -> ClusterClosure:
+    """Find out whether the cluster is closed. A previous primary remains closed until Kafka shows that it is open."""
+    archive = find_closing_archive(context, cluster)
+    if archive is not None:
+        return describe_closure(read_stage(archive), f"{key_of(archive)}: {archive['status']['handover']['message']}")
+    if not was_demoted(cluster):
+        return ClusterClosure()
+    if has_kafka and await _was_reopened(context, cluster):
+        return ClusterClosure()
+    return describe_closure(HandoverStage.PROMOTED, _WITHOUT_ARCHIVE)
 
 
-async def _remains_closed(context: Context, cluster: Cluster) -> bool:
-    """The ACLs of a previous primary outlive its Archive."""
-    ready = find_condition(cluster, ConditionType.READY)
-    if ready is None or ready.reason != Reason.DEMOTED:
-        return False
+async def _was_reopened(context: Context, cluster: Cluster) -> bool:
+    """The ACLs of a previous primary outlive its Archive, until somebody deletes them."""
     try:
-        return DENY_WRITE in await (await context.clusters.admin_of(cluster.key)).describe_acls(name=DENY_WRITE.name)
-    except KafkaError as error:
-        return isinstance(error, KafkaUnreachableError)
+        admin = await context.clusters.admin_of(cluster.key)
+        return DENY_WRITE not in await admin.describe_acls(name=DENY_WRITE.name)
+    except KafkaRefusedError:
+        return True  # Sluice doesn't close a cluster with ACLs if it can't read them.
+    except (KafkaError, KubeError, TimeoutError, UserError, WaitingError) as error:
+        logger.info("%s: can't check whether the previous primary is still closed: %r", cluster.key, error)
+        return False

@@ -1,15 +1,15 @@
-"""The restore of a cluster, as the last step of its reconciliation: its status, conditions and Events.
+"""The restore of a cluster, as a step of its reconciliation: its status and Events.
 
 `sluice.plan.restore.state_machine` has the table of states, and `sluice.engine.restore.actions` the steps in Kafka.
 """
 
 from __future__ import annotations
 
+import logging
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from sluice.api.base import Condition, ConditionType
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
@@ -18,9 +18,8 @@ from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
 from sluice.engine.restore.actions import RestoreActions
 from sluice.engine.restore.step import RestorePass
-from sluice.engine.runtime import conditions
-from sluice.engine.runtime.archives import explain_archive_error
-from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
+from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
+from sluice.engine.runtime.loop import explain_error, log_failure
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.standby.metrics import measure_standby
 from sluice.engine.standby.previous_primary import follow_previous_primary
@@ -28,18 +27,20 @@ from sluice.journal.restore_record import RestoreRecord, RestoreRecords, Restore
 from sluice.journal.standby_record import StandbyRecords
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.names import RECORD_TOPIC
+from sluice.plan.problem import Problem
 from sluice.plan.restore.objects_waiting_for_restore import ENDED, waits_for_restore
+from sluice.plan.restore.result import RestoreResult
 from sluice.plan.restore.state_machine import (
     RestoreAction,
     RestoreState,
-    RestoreWish,
     find_restore_wish,
     find_state_in_status,
     next_restore_action,
 )
 from sluice.plan.restore.status_messages import report_interruption
 from sluice.plan.standby.status import list_notes_when_ready, report_standby_interruption
-from sluice.plan.text import join_sentences
+
+logger = logging.getLogger(__name__)
 
 _AGAIN_SECONDS: Final = 3.0
 _SECONDS_PER_PARTITION: Final = 0.001
@@ -48,8 +49,8 @@ _PROMOTING_SECONDS: Final = 1.0
 """No client can write during a promotion."""
 _PLAN_AGAIN_SECONDS: Final = 15.0
 """While a plan waits for room, consent or approval. A plan of thousands of partitions takes a second to make."""
-_NO_KAFKA: Final = (Reason.KAFKA_UNREACHABLE, Reason.CREATING_NODES)
 _PASSING: Final = (Reason.BUCKET_UNREACHABLE, Reason.KEY_MANAGER_UNREACHABLE)
+_WAITING_FOR_KAFKA: Final = "the restore is waiting for Kafka to become available"
 _WAYS_OUT: Final = (
     "If the restore can't finish, remove spec.restoreFrom to keep the records that are restored so far. Or, to start"
     f" over, delete the restored topics and then the topic {RECORD_TOPIC}"
@@ -57,18 +58,24 @@ _WAYS_OUT: Final = (
 
 
 class _RestoreOutcome(NamedTuple):
-    """The new ``status.restore``, and how the cluster's conditions report it. ``stalled``: a person has to act."""
+    """The new ``status.restore`` and the reason for its state.
+
+    Attributes:
+        stalled: a person has to act.
+        failure: the explanation of an error that ``restore`` doesn't report.
+    """
 
     restore: RestoreStatus | None
     reason: Reason = Reason.RESTORING
     stalled: bool = False
+    failure: str = ""
 
 
 _RestoreError = ArchiveError | KafkaRefusedError | KafkaUnreachableError | UserError | WaitingError
 
 
 class ClusterRestores:
-    """Restores clusters that have ``spec.restoreFrom``, and adds that to their status."""
+    """Restores clusters that have ``spec.restoreFrom``."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -100,54 +107,82 @@ class ClusterRestores:
         if cluster.status.restore is not None and cluster.status.restore.phase is RestorePhase.RUNNING:
             await self._actions.withdraw_unused_key(cluster)
 
-    async def add_restore(self, cluster: Cluster, status: MessagingClusterStatus) -> MessagingClusterStatus:
-        """Take the next steps of a cluster's restore, and add the result to the ``status`` of this reconciliation.
+    async def advance(
+        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, is_ready: bool
+    ) -> RestoreResult:
+        """Take the next steps of a cluster's restore or standby, up to a promotion. A failure is part of the result.
 
-        The cluster isn't reported as ready until the restore has ended.
+        Args:
+            observed: the status of the nodes and of Kafka, as this reconciliation has found them.
+            has_kafka: Kafka answers requests, which it may do although the cluster isn't ready.
+            is_ready: the cluster is ready but for its restore.
+
+        Raises:
+            ChangedError: the cluster was changed in the meantime.
+            NotLeaderError: this replica may no longer write.
         """
-        previous = _find_previous_restore(cluster, status)
-        state, wish = find_state_in_status(previous), find_restore_wish(cluster.spec)
-        action = next_restore_action(state, wish)
+        try:
+            outcome = await self._take_steps(cluster, observed, has_kafka=has_kafka, is_ready=is_ready)
+        except (ChangedError, NotLeaderError):
+            raise
+        except Exception as error:  # noqa: BLE001 - the rest of the cluster's status doesn't depend on this step
+            outcome = self._report_failure(cluster, observed, error)
+        standby = outcome.restore.standby if outcome.restore else None
+        measure_standby(self._context, cluster.key, standby if cluster.spec.restore_from else None)
+        return _summarize(cluster, outcome)
+
+    async def _take_steps(
+        self, cluster: Cluster, observed: MessagingClusterStatus, *, has_kafka: bool, is_ready: bool
+    ) -> _RestoreOutcome:
+        previous = _find_previous_restore(cluster, observed)
+        state = find_state_in_status(previous)
+        action = next_restore_action(state, find_restore_wish(cluster.spec))
         if action is RestoreAction.KEEP_STATUS:
             self._actions.forget(cluster.key)
-            previous = previous and await follow_previous_primary(self._context, cluster, previous)
-            if wish is RestoreWish.NONE:
-                measure_standby(self._context, cluster.key, None)
-                return status.model_copy(update={"restore": previous})
-            outcome = _RestoreOutcome(previous)
-        elif action is RestoreAction.LOOK_FOR_UNFINISHED:
+            return _RestoreOutcome(previous and await follow_previous_primary(self._context, cluster, previous))
+        if action is RestoreAction.LOOK_FOR_UNFINISHED:
             self._actions.forget(cluster.key)
-            unfinished = await self._look_for_unfinished(cluster, status, previous)
-            outcome = _RestoreOutcome(unfinished, Reason.RESTORE_BLOCKED, stalled=True)
+            unfinished = await self._look_for_unfinished(cluster, observed, previous, has_kafka=has_kafka)
+            return _RestoreOutcome(unfinished, Reason.RESTORE_BLOCKED, stalled=True)
+        self._whole.pop(cluster.key, None)
+        if has_kafka and observed.cluster_id:
+            outcome = await self._run_actions(cluster, observed, observed.cluster_id, state, is_ready=is_ready)
         else:
-            self._whole.pop(cluster.key, None)
-            outcome = await self._advance(cluster, status, previous, state)
-            self._publish_new_phase(cluster, previous, outcome.restore)
-        status = status.model_copy(update={"restore": outcome.restore})
-        measure_standby(self._context, cluster.key, outcome.restore.standby if outcome.restore else None)
-        # If the cluster has a problem of its own, its conditions keep reporting that problem.
-        return self._show(cluster, status, outcome.reason, stalled=outcome.stalled) if _is_ready(status) else status
+            outcome = await self._wait_for_kafka(cluster, observed)
+        self._publish_new_phase(cluster, previous, outcome.restore)
+        return outcome
 
-    async def _advance(
-        self, cluster: Cluster, status: MessagingClusterStatus, previous: RestoreStatus | None, state: RestoreState
+    def _report_failure(self, cluster: Cluster, observed: MessagingClusterStatus, error: Exception) -> _RestoreOutcome:
+        """The outcome after an error that isn't specific to restores, such as a Job that Kubernetes rejects."""
+        reason, message = explain_error(error)
+        restore = _find_unchanged_restore(cluster, observed)
+        if restore is None or restore.message != message:  # a waiting restore is retried every few seconds
+            log_failure(logger, f"{cluster.key}: restore", error)
+        if restore is None or restore.phase in ENDED:
+            return _RestoreOutcome(restore, failure=message)
+        restore = report_standby_interruption(report_interruption(restore, message), message, self._context.clock())
+        return _RestoreOutcome(restore, reason)
+
+    async def _wait_for_kafka(self, cluster: Cluster, observed: MessagingClusterStatus) -> _RestoreOutcome:
+        await self.withdraw_unused_key(cluster)
+        restore = _find_unchanged_restore(cluster, observed)
+        if restore is None:
+            return _RestoreOutcome(None)
+        if restore.phase is RestorePhase.RUNNING and restore.standby is None:
+            restore = report_interruption(restore, _WAITING_FOR_KAFKA)
+        why = "the standby's Kafka cluster isn't available"
+        return _RestoreOutcome(report_standby_interruption(restore, why, self._context.clock()))
+
+    async def _run_actions(
+        self, cluster: Cluster, observed: MessagingClusterStatus, kafka_id: str, state: RestoreState, *, is_ready: bool
     ) -> _RestoreOutcome:
-        """Run the restore's steps, if Kafka is there."""
-        # The cluster has already had a status without a restore, so its Topics and Users may be using this Kafka.
-        was_open = cluster.status.restore is None and cluster.status.cluster_id == status.cluster_id
-        # Any status of a restore makes those objects wait. They aren't stopped before Sluice has looked into Kafka.
-        unchanged = previous
-        if previous is None and not was_open:
-            unchanged = RestoreStatus(
-                phase=RestorePhase.PENDING, message="the restore is waiting for Kafka to become available"
-            )
-        if not status.cluster_id or not _has_kafka(status):
-            await self.withdraw_unused_key(cluster)
-            why = "the standby's Kafka cluster isn't available"
-            return _RestoreOutcome(unchanged and report_standby_interruption(unchanged, why, self._context.clock()))
-        cluster = replace(cluster, status=status.model_copy(update={"restore": previous}))
+        was_open = _was_open(cluster, observed)
+        unchanged = _find_unchanged_restore(cluster, observed)
+        previous = _find_previous_restore(cluster, observed)
+        cluster = replace(cluster, status=observed.model_copy(update={"restore": previous}))
         try:
             admin = await self._context.clusters.admin_of(cluster.key)
-            current = RestorePass(self._context, cluster, admin, status.cluster_id, _is_ready(status), was_open)
+            current = RestorePass(self._context, cluster, admin, kafka_id, is_ready, was_open)
             restore, stalled = await self._actions.advance(current, state)
         except ChangedError:
             raise
@@ -176,7 +211,8 @@ class ClusterRestores:
             restore = report_standby_interruption(report_interruption(restore, message), message, self._context.clock())
             if isinstance(error, ArchiveError) and error.blocking_object:
                 restore = restore.model_copy(update={"missing": [error.blocking_object]})
-        return _RestoreOutcome(restore, reason, stalled)
+            return _RestoreOutcome(restore, reason, stalled)
+        return _RestoreOutcome(None, failure=message)
 
     def _publish_new_phase(
         self, cluster: Cluster, previous: RestoreStatus | None, restore: RestoreStatus | None
@@ -188,11 +224,11 @@ class ClusterRestores:
         self._context.events.publish(cluster, "Warning" if is_bad else "Normal", Reason.RESTORING, message)
 
     async def _look_for_unfinished(
-        self, cluster: Cluster, status: MessagingClusterStatus, previous: RestoreStatus | None
+        self, cluster: Cluster, status: MessagingClusterStatus, previous: RestoreStatus | None, *, has_kafka: bool
     ) -> RestoreStatus | None:
         """For a cluster without ``restoreFrom``, return the status of a restore that is unfinished in its Kafka."""
         is_known_whole = self._whole.get(cluster.key) == (cluster.uid, status.cluster_id)
-        if _has_kafka(status) and not is_known_whole:
+        if has_kafka and status.cluster_id is not None and not is_known_whole:
             with suppress(KafkaError, UserError, WaitingError):  # the next reconciliation tries again
                 return await self._find_forgotten_restore(cluster, status.cluster_id)
         # Keep an earlier result of `_find_forgotten_restore`, which has an archive id but no Kafka id.
@@ -215,38 +251,40 @@ class ClusterRestores:
         )
         return RestoreStatus(phase=RestorePhase.PENDING, archive_id=record.plan.archive_id, message=message)
 
-    def _show(
-        self, cluster: Cluster, status: MessagingClusterStatus, reason: Reason, *, stalled: bool
-    ) -> MessagingClusterStatus:
-        """Change the conditions of a cluster that is ready but for its restore."""
-        restore, shown = status.restore, status.conditions
-        if restore is None:
-            return status
-        if restore.phase in ENDED or reason is Reason.FOLLOWING:
-            notes = list_notes_when_ready(cluster.spec.restore_from, restore)
-            changed = {"reason": reason.value} if reason is Reason.FOLLOWING else {}
-            shown = [
-                condition.model_copy(update={**changed, "message": join_sentences([condition.message, *notes])})
-                if condition.type == ConditionType.READY
-                else condition
-                for condition in shown
-            ]
-        else:
-            if reason is Reason.RESTORING and restore.phase is RestorePhase.AWAITING_APPROVAL:
-                reason = Reason.AWAITING_APPROVAL
-            make = conditions.stalled_conditions if stalled else conditions.reconciling_conditions
-            own = make(
-                self._context.index.resource(cluster.key) or cluster, self._context.clock(), reason, restore.message
-            )
-            shown = [
-                *own,
-                *(
-                    condition
-                    for condition in shown
-                    if condition.type not in (ConditionType.READY, ConditionType.RECONCILING)
-                ),
-            ]
-        return status.model_copy(update={"conditions": shown})
+
+def _summarize(cluster: Cluster, outcome: _RestoreOutcome) -> RestoreResult:
+    """The cluster isn't ready until its restore has ended, or until its standby follows the archive."""
+    restore = outcome.restore
+    reason = outcome.reason
+    failures = [f"Sluice can't check the state of a restore: {outcome.failure}"] if outcome.failure else []
+    if restore is None:
+        return RestoreResult(None, notes=failures)
+    if restore.phase in ENDED or reason is Reason.FOLLOWING:
+        spec = cluster.spec.restore_from
+        # Removing spec.restoreFrom acknowledges the result, unless that has just ended the restore.
+        is_acknowledged = spec is None and cluster.status.restore is not None and cluster.status.restore.phase in ENDED
+        notes = [] if is_acknowledged else list_notes_when_ready(spec, restore)
+        return RestoreResult(restore, is_following=reason is Reason.FOLLOWING, notes=[*notes, *failures])
+    if reason is Reason.RESTORING and restore.phase is RestorePhase.AWAITING_APPROVAL:
+        reason = Reason.AWAITING_APPROVAL
+    return RestoreResult(restore, Problem(reason, restore.message, waiting=not outcome.stalled))
+
+
+def _was_open(cluster: Cluster, observed: MessagingClusterStatus) -> bool:
+    """Whether the cluster has had a status without a restore, so that its Topics and Users may be using this Kafka."""
+    return cluster.status.restore is None and cluster.status.cluster_id == observed.cluster_id
+
+
+def _find_unchanged_restore(cluster: Cluster, observed: MessagingClusterStatus) -> RestoreStatus | None:
+    """The status of a restore whose steps couldn't run.
+
+    Any status of a restore makes the cluster's other objects wait. Objects that are in use aren't stopped before Sluice
+    has looked into Kafka, and those of a new cluster must not start.
+    """
+    previous = _find_previous_restore(cluster, observed)
+    if previous is None and cluster.spec.restore_from is not None and not _was_open(cluster, observed):
+        return RestoreStatus(phase=RestorePhase.PENDING, message=_WAITING_FOR_KAFKA)
+    return previous
 
 
 def _find_previous_restore(cluster: Cluster, status: MessagingClusterStatus) -> RestoreStatus | None:
@@ -269,20 +307,7 @@ def _choose_reason(restore: RestoreStatus | None) -> Reason:
     return Reason.FOLLOWING if restore.standby.state is StandbyState.FOLLOWING else Reason.RESTORING
 
 
-def _get_ready_condition(status: MessagingClusterStatus) -> Condition:
-    return next(condition for condition in status.conditions if condition.type == ConditionType.READY)
-
-
-def _is_ready(status: MessagingClusterStatus) -> bool:
-    return _get_ready_condition(status).status == "True"
-
-
-def _has_kafka(status: MessagingClusterStatus) -> bool:
-    """Return whether Kafka answers requests. It may do so although the cluster isn't ready."""
-    return status.cluster_id is not None and _get_ready_condition(status).reason not in _NO_KAFKA
-
-
 def _explain_error(error: _RestoreError) -> tuple[Reason, str]:
-    if isinstance(error, ArchiveError):
-        return explain_archive_error(error)
-    return Reason.KAFKA_UNREACHABLE if isinstance(error, KafkaUnreachableError) else error.reason, error.message
+    if isinstance(error, ArchiveError | KafkaUnreachableError):
+        return explain_error(error)
+    return error.reason, error.message

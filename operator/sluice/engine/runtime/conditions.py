@@ -13,6 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ConflictError, NotFoundError
+from sluice.plan.problem import Problem
 from sluice.plan.spec_mistakes import describe_stored_mistakes
 from sluice.plan.times import format_time as format_time
 
@@ -57,6 +58,14 @@ def stalled_conditions(
 ) -> list[Condition]:
     """``Ready=False`` and ``Stalled=True``, plus the kind's ``own`` conditions: a user must act (kstatus: Failed)."""
     return _make_not_ready(resource, now, ConditionType.STALLED, reason, message, own)
+
+
+def problem_conditions(
+    resource: AnyResource, now: datetime, problem: Problem, *, own: Sequence[Condition] = ()
+) -> list[Condition]:
+    """``Ready=False``, with ``Reconciling`` for a problem that resolves automatically and ``Stalled`` for any other."""
+    why = ConditionType.RECONCILING if problem.waiting else ConditionType.STALLED
+    return _make_not_ready(resource, now, why, problem.reason, problem.message, own)
 
 
 def _make_not_ready(

@@ -9,7 +9,7 @@ from typing import Final
 from sluice.api.objects import Cluster
 from sluice.api.restore import RestoreStatus
 from sluice.archive.errors import ArchiveError
-from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.standby.status import describe_previous_primary, update_standby
 
@@ -31,7 +31,7 @@ async def follow_previous_primary(context: Context, cluster: Cluster, status: Re
             repository = await context.archives.open(archive, thorough=False)
             handover = await repository.handovers.read(standby.timeline)
             point = None if standby.has_restore_point else await repository.catalog.find_point()
-    except (ArchiveError, WaitingError, TimeoutError) as error:  # the Archive's conditions report the cause
+    except (ArchiveError, UserError, WaitingError, TimeoutError) as error:  # the Archive's conditions report the cause
         logger.warning("%s: can't read the state of the previous primary: %r", cluster.key, error)
         return status
     return update_standby(

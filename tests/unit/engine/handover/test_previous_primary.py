@@ -66,6 +66,27 @@ async def test_the_cluster_is_not_ready_for_as_long_as_it_is_closed(world):
     assert world.condition(CLUSTER) == ("True", "Ready")
 
 
+@pytest.mark.parametrize(
+    "stored",
+    [
+        pytest.param({"conditions": [{"reason": "Demoted"}]}, id="as release 0.4.0 stored it"),
+        pytest.param({"conditions": [{"reason": "KafkaUnreachable"}], "demoted": True}, id="after an outage"),
+    ],
+)
+@story
+async def test_a_previous_primary_without_its_archive_remains_closed(world, stored):
+    await world.settle(CLUSTER)
+    world.add_acls([DENY_READ, DENY_WRITE])
+    ready = {**world.status(CLUSTER)["conditions"][0], "status": "False", **stored["conditions"][0]}
+    world.merge(CLUSTER, {"status": {**stored, "conditions": [ready]}})
+    await world.settle(CLUSTER)
+    assert world.condition(CLUSTER) == ("False", "Demoted")
+    assert world.status(CLUSTER)["demoted"] is True
+    world.remove_acls([DENY_READ, DENY_WRITE])
+    await world.settle(CLUSTER)
+    assert "demoted" not in world.status(CLUSTER)
+
+
 @story
 async def test_it_closes_before_the_standby_reports_what_it_has(world):
     async with followed_primary(world):
