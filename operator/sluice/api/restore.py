@@ -82,6 +82,9 @@ class RestorePhase(StrEnum):
     REFUSED = "Refused"
 
 
+ENDED_PHASES: Final = (RestorePhase.COMPLETED, RestorePhase.ABANDONED, RestorePhase.REFUSED)
+
+
 class RestoredTopicSize(Model):
     """The size of a topic in a restore's plan."""
 

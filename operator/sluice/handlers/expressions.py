@@ -19,13 +19,13 @@ from sluice.engine.replay.planning.expression_checks import check_with_registry,
 from sluice.engine.runtime.errors import ClusterNotFoundError, UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.resync import Resync
+from sluice.plan.admission_of_tenants import list_name_refusals
 from sluice.plan.replay.planning.expression_checks import (
     ExpressionFindings,
     add_dead_letter_topic,
     check_expressions,
     has_expressions,
 )
-from sluice.plan.tenant.admission import list_name_refusals
 
 _CHECK_SECONDS: Final = 5.0
 """Less than the webhook's own timeout (ten seconds in the chart)."""

@@ -35,6 +35,12 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.api.topic import TopicSpec, TopicStatus
 from sluice.api.user import UserSpec
+from sluice.plan.admission_of_tenants import (
+    list_name_refusals,
+    refuse_own_namespace,
+    warn_of_foreign_names,
+    warn_of_tenant_changes,
+)
 from sluice.plan.archive.expiry import explain_shorter_keep
 from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.cluster.broker_config import list_replication_refusals
@@ -50,12 +56,6 @@ from sluice.plan.ownership import allows_namespace
 from sluice.plan.replay.planning import range, redrive, schema_conversion, selection
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import explain_default_replicas, find_spec_mistakes
-from sluice.plan.tenant.admission import (
-    list_name_refusals,
-    refuse_own_namespace,
-    warn_of_foreign_names,
-    warn_of_tenant_changes,
-)
 from sluice.plan.tenant.prefixes import explain_refused_external, fold_topic_name
 from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes

@@ -16,8 +16,8 @@ from e2e.support.checker import check
 from sluice.api.base import API_VERSION, ClusterReference
 from sluice.api.reasons import Reason
 from sluice.archive.store import BucketAddress, open_store
+from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.status import complete_status
-from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kafka.admin.client import KafkaAdmin

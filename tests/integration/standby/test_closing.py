@@ -22,7 +22,7 @@ from sluice.api.objects import Key
 from sluice.api.standby import PromotionMode
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import read_clock_ms
-from sluice.engine.handover.observation import read_logs
+from sluice.engine.archive.handover.observation import read_logs
 from sluice.journal import audit
 from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.admin.client import KafkaAdmin

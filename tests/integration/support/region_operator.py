@@ -15,9 +15,9 @@ from unittest.mock import patch
 
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
+from sluice.engine.cluster.closure_step import check_closure
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.cluster.status import READY_AGAIN, complete_status
-from sluice.engine.handover.closed_cluster import check_closure
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.engine.runtime.reconciler import Outcome

@@ -12,6 +12,7 @@ from sluice.api.reasons import Reason
 from sluice.archive.errors import ArchiveError
 from sluice.engine.archive import bucket, root_rotation_summaries_audit, vault_root_key
 from sluice.engine.archive.expiry import ExpiryStep
+from sluice.engine.archive.handover.steps import HandoverSteps, abandon_switchover
 from sluice.engine.archive.key_replacement import ErasedRecordsStep, LeakedKeysStep, end_finished_rewrite
 from sluice.engine.archive.locks import LockStep
 from sluice.engine.archive.lost_amendments import follow_amendments
@@ -30,7 +31,6 @@ from sluice.engine.archive.writer import (
     select_archived_topics,
     stop_writer,
 )
-from sluice.engine.handover.steps import HandoverSteps, abandon_switchover
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.bulk import collect_errors
 from sluice.engine.runtime.conditions import write_paused

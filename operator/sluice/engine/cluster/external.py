@@ -15,9 +15,9 @@ from sluice.api.external import ExternalAuthenticationType
 from sluice.api.objects import Cluster, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
+from sluice.engine.cluster.closure_step import check_closure
+from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.status import complete_status
-from sluice.engine.handover.closed_cluster import check_closure
-from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, remove_finalizer

@@ -8,6 +8,7 @@ from functools import partial
 
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
+from sluice.engine.cluster.closure_step import check_closure, find_closing_archive
 from sluice.engine.cluster.deletion_policy import ClusterData
 from sluice.engine.cluster.disruption_budget import (
     allow_evictions,
@@ -41,6 +42,7 @@ from sluice.engine.cluster.replicas.rebalance_advisor import RebalanceAdvisor
 from sluice.engine.cluster.replicas.rebalance_previews import RebalancePreviews
 from sluice.engine.cluster.replicas.rebalance_runs import warn_of_malformed_request
 from sluice.engine.cluster.restart_gate_nodes import add_leftover_nodes, mark_idle_nodes
+from sluice.engine.cluster.restore_step import ClusterRestores
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
 from sluice.engine.cluster.stale_request_annotations import record_past_requests
 from sluice.engine.cluster.status import (
@@ -60,9 +62,7 @@ from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import delete_former_pod, readiness_times, write_template
 from sluice.engine.cluster.volume_growth import grow_volumes
 from sluice.engine.cluster.zone_spread_conditions import SpreadMonitor
-from sluice.engine.handover.closed_cluster import check_closure, find_closing_archive
 from sluice.engine.probe.prober import ProbeTargets
-from sluice.engine.restore.reconciler import ClusterRestores
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import read_fresh

@@ -36,7 +36,7 @@ from sluice.plan.hold.steps import HoldMemory, HoldState, HoldStep, has_empty_po
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.read_only import describe_pending_changes, is_read_only, says_read_only
-from sluice.plan.standby.stored_status import get_standby_status
+from sluice.plan.stored_standby_status import get_standby_status
 
 logger = logging.getLogger(__name__)
 

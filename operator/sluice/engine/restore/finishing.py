@@ -11,11 +11,11 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.engine.restore.revocations import follow_revocations
 from sluice.engine.restore.step import JOURNAL, RestorePass, block_restore
 from sluice.engine.restore.targets import apply_final_settings
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.holds import all_held_topics
-from sluice.engine.standby.revocations import follow_revocations
 from sluice.engine.user.acls_and_quotas import set_placeholder
 from sluice.journal import audit, ledger
 from sluice.journal.audit_entries import AuditEntry, AuditFact

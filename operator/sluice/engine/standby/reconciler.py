@@ -22,6 +22,7 @@ from sluice.engine.restore.disks import check_room_left
 from sluice.engine.restore.finishing import audit_restore_start
 from sluice.engine.restore.planning import plan_restore
 from sluice.engine.restore.recommit_idle_positions import IdlePositionKeeper
+from sluice.engine.restore.revocations import follow_revocations
 from sluice.engine.restore.step import RestorePass, block_restore
 from sluice.engine.runtime.approval_bypass_reporting import report_broken_glass
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -30,7 +31,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.standby.ending import abandon_standby, finish_promotion
 from sluice.engine.standby.offsets import follow_offsets
 from sluice.engine.standby.promotion import approve_promotion, cancel_promotion, take_over
-from sluice.engine.standby.revocations import follow_revocations
 from sluice.engine.standby.settings import learn_broker_settings
 from sluice.engine.standby.step import KnownStandby, StandbyPass
 from sluice.engine.standby.topics import follow_topics

@@ -13,9 +13,9 @@ from sluice.api.restore import RestoreStatus
 from sluice.api.standby import PromotionMode
 from sluice.archive.errors import NameTakenError
 from sluice.archive.repository import ArchiveRepository
+from sluice.engine.restore.revocations import AuditedRevocations
 from sluice.engine.restore.step import JOURNAL, RestorePass, require_same_archive
 from sluice.engine.runtime.errors import ChangedError, UserError
-from sluice.engine.standby.revocations import AuditedRevocations
 from sluice.journal.offset_map import OffsetMap
 from sluice.journal.replay_positions import read_positions
 from sluice.journal.standby_record import StandbyRecords

@@ -24,7 +24,7 @@ from sluice.plan.hold.steps import has_empty_policy
 from sluice.plan.kafka_types import ClusterDescription, ConfigValue, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.required_kafka_requests import READING_SETTINGS
 from sluice.plan.settings.temporary_topic_overrides import OF_PRIMARY_HOLD, OF_UNKNOWN_HOLD, Override
-from sluice.plan.standby.stored_status import get_standby_status
+from sluice.plan.stored_standby_status import get_standby_status
 from sluice.plan.topic.adoption import explain_protected_topic, former_size
 from sluice.plan.topic.changes import (
     ObservedTopic,

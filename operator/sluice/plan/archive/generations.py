@@ -9,11 +9,10 @@ from itertools import pairwise
 from typing import Final
 
 from sluice.api.objects import Archive, Body, Key
-from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit
-from sluice.plan.restore.objects_waiting_for_restore import ENDED
 from sluice.plan.times import format_ms
 
 SILENCE: Final = timedelta(minutes=1)
@@ -31,7 +30,7 @@ class TimelineRefusal:
 def is_restore_pending(cluster: Body) -> bool:
     """Whether a MessagingCluster has ``restoreFrom``, and its restore hasn't ended."""
     restore = (cluster.get("status") or {}).get("restore") or {}
-    return "restoreFrom" in (cluster.get("spec") or {}) and restore.get("phase") not in ENDED
+    return "restoreFrom" in (cluster.get("spec") or {}) and restore.get("phase") not in ENDED_PHASES
 
 
 def is_promoted_from(archive: Archive, timeline: NewTimeline, kafka_id: str, restore: RestoreStatus | None) -> bool:

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from sluice.api.objects import Cluster
-from sluice.api.restore import RestorePhase
-
-ENDED: Final = (RestorePhase.COMPLETED, RestorePhase.ABANDONED, RestorePhase.REFUSED)
+from sluice.api.restore import ENDED_PHASES
 
 
 def waits_for_restore(cluster: Cluster) -> bool:
@@ -17,7 +13,7 @@ def waits_for_restore(cluster: Cluster) -> bool:
     """
     restore, kafka_id = cluster.status.restore, cluster.status.cluster_id
     if cluster.spec.restore_from is None:
-        return restore is not None and restore.phase not in ENDED
+        return restore is not None and restore.phase not in ENDED_PHASES
     if restore is None:
         return kafka_id is None
-    return restore.phase not in ENDED or restore.kafka_id != kafka_id
+    return restore.phase not in ENDED_PHASES or restore.kafka_id != kafka_id

@@ -7,9 +7,8 @@ from enum import Enum, StrEnum, auto
 from typing import Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.plan.restore.frozen_plan import RestorePlan
-from sluice.plan.restore.objects_waiting_for_restore import ENDED
 from sluice.plan.restore.progress import Positions
 
 
@@ -127,7 +126,7 @@ def find_restore_wish(spec: MessagingClusterSpec) -> RestoreWish:
 
 def find_state_in_status(status: RestoreStatus | None) -> RestoreState:
     """The state by ``status.restore`` alone, which must not be that of another Kafka."""
-    if status is not None and status.phase in ENDED:
+    if status is not None and status.phase in ENDED_PHASES:
         return RestoreState.REFUSED if status.phase is RestorePhase.REFUSED else RestoreState.ENDED
     return RestoreState.UNKNOWN if status is None or status.kafka_id is None else RestoreState.OPEN
 

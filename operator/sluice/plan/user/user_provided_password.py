@@ -16,7 +16,7 @@ from urllib.parse import quote, unquote
 from sluice.api.keys import Cause
 from sluice.api.objects import Cluster, User
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.standby.stored_status import get_standby_status
+from sluice.plan.stored_standby_status import get_standby_status
 from sluice.plan.user.acl_and_quota_changes import ObservedUser, principal, user_name
 from sluice.plan.user.rotation import FoundCredentials, IssuedLogin, LoginReplacement
 from sluice.plan.user.scram import SCRAM, has_placeholder, is_set_by_sluice

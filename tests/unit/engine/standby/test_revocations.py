@@ -9,9 +9,9 @@ import pytest
 
 from sluice.api.reasons import Reason
 from sluice.engine.restore.finishing import finish_restore
+from sluice.engine.restore.revocations import AuditedRevocations, follow_revocations
 from sluice.engine.restore.step import RestorePass
 from sluice.engine.runtime.audit import AuditService
-from sluice.engine.standby.revocations import AuditedRevocations, follow_revocations
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
 from sluice.plan.archive.writer_full_copy_decisions import select_recorded_acls

@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from sluice.engine.archive.handover.agreement import PrimaryAgreement
+from sluice.engine.archive.handover.observation import Topics, read_logs, read_stable_groups, select_client_topics
+from sluice.engine.archive.handover.report import build_primary_report
 from sluice.engine.archive.step_values import ArchiveScan
-from sluice.engine.handover.agreement import PrimaryAgreement
-from sluice.engine.handover.observation import Topics, read_logs, read_stable_groups, select_client_topics
-from sluice.engine.handover.report import build_primary_report
 from sluice.journal import audit, ledger
 from sluice.journal.audit_entries import AuditFact
 from sluice.kafka.admin.groups import OFFSETS_TOPIC

@@ -9,12 +9,12 @@ from sluice.api.objects import Archive, Key, cluster_key
 from sluice.api.standby import CANCEL_SWITCHOVER, SWITCHOVER_CANCELLED_BY
 from sluice.archive.errors import ArchiveError, NameTakenError
 from sluice.engine.archive.bucket import AGAIN_SECONDS, NO_TOPICS, choose_scan_timeline
+from sluice.engine.archive.handover.agreement import PrimaryAgreement
+from sluice.engine.archive.handover.previous_primary import LossUpdates, keep_closed
+from sluice.engine.archive.handover.switchover import ClosingWatch, close_primary, reopen_primary, report_or_accept
 from sluice.engine.archive.maintenance import end_maintenance
 from sluice.engine.archive.step_values import ArchiveScan
 from sluice.engine.archive.writer import stop_writer
-from sluice.engine.handover.agreement import PrimaryAgreement
-from sluice.engine.handover.previous_primary import LossUpdates, keep_closed
-from sluice.engine.handover.switchover import ClosingWatch, close_primary, reopen_primary, report_or_accept
 from sluice.engine.runtime.archives import explain_archive_error
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome

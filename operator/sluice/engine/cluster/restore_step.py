@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from sluice.api.cluster import MessagingClusterStatus
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
-from sluice.api.restore import RestorePhase, RestoreStatus
+from sluice.api.restore import ENDED_PHASES, RestorePhase, RestoreStatus
 from sluice.api.standby import StandbyState
 from sluice.archive.errors import ArchiveError
 from sluice.engine.restore.actions import RestoreActions
@@ -28,7 +28,7 @@ from sluice.journal.standby_record import StandbyRecords
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.problem import Problem
-from sluice.plan.restore.objects_waiting_for_restore import ENDED, waits_for_restore
+from sluice.plan.restore.objects_waiting_for_restore import waits_for_restore
 from sluice.plan.restore.result import RestoreResult
 from sluice.plan.restore.state_machine import (
     RestoreAction,
@@ -158,7 +158,7 @@ class ClusterRestores:
         restore = _find_unchanged_restore(cluster, observed)
         if restore is None or restore.message != message:  # a waiting restore is retried every few seconds
             log_failure(logger, f"{cluster.key}: restore", error)
-        if restore is None or restore.phase in ENDED:
+        if restore is None or restore.phase in ENDED_PHASES:
             return _RestoreOutcome(restore, failure=message)
         restore = report_standby_interruption(report_interruption(restore, message), message, self._context.clock())
         return _RestoreOutcome(restore, reason)
@@ -259,10 +259,12 @@ def _summarize(cluster: Cluster, outcome: _RestoreOutcome) -> RestoreResult:
     failures = [f"Sluice can't check the state of a restore: {outcome.failure}"] if outcome.failure else []
     if restore is None:
         return RestoreResult(None, notes=failures)
-    if restore.phase in ENDED or reason is Reason.FOLLOWING:
+    if restore.phase in ENDED_PHASES or reason is Reason.FOLLOWING:
         spec = cluster.spec.restore_from
         # Removing spec.restoreFrom acknowledges the result, unless that has just ended the restore.
-        is_acknowledged = spec is None and cluster.status.restore is not None and cluster.status.restore.phase in ENDED
+        is_acknowledged = (
+            spec is None and cluster.status.restore is not None and cluster.status.restore.phase in ENDED_PHASES
+        )
         notes = [] if is_acknowledged else list_notes_when_ready(spec, restore)
         return RestoreResult(restore, is_following=reason is Reason.FOLLOWING, notes=[*notes, *failures])
     if reason is Reason.RESTORING and restore.phase is RestorePhase.AWAITING_APPROVAL:

@@ -9,9 +9,9 @@ from typing import Final
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS
+from sluice.engine.archive.handover.observation import Topics, read_logs, select_client_topics
 from sluice.engine.archive.status import assess_archive_writer
 from sluice.engine.archive.step_values import ArchiveScan
-from sluice.engine.handover.observation import Topics, read_logs, select_client_topics
 from sluice.engine.runtime.topic_policies import approvals_for, find_sibling_clusters
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import NO_ACLS, KafkaRefusedError

@@ -9,9 +9,9 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.topic import CLEANUP_POLICY
-from sluice.engine.handover.agreement import PrimaryAgreement
-from sluice.engine.handover.observation import Topics, read_logs, select_client_topics
-from sluice.engine.handover.report import explain_unclosable
+from sluice.engine.archive.handover.agreement import PrimaryAgreement
+from sluice.engine.archive.handover.observation import Topics, read_logs, select_client_topics
+from sluice.engine.archive.handover.report import explain_unclosable
 from sluice.journal.audit_entries import AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
